@@ -14,7 +14,7 @@ const module = "github.com/kubewright/kubewright/"
 // layers lists the package layers from top to bottom, as CONTRIBUTING describes them. A package may import only from
 // layers below its own. An entry covers a package and its subpackages, which may import each other. With the suffix /*,
 // each subpackage is a separate entry.
-var rows = [][]string{
+var layers = [][]string{
 	{"test/e2e", "test/long", "test/testserver"},
 	{"cmd/kubewright"},
 	{"internal/cli"},
@@ -38,8 +38,8 @@ var rows = [][]string{
 }
 
 // layerOf returns the entry that covers a package, given by its path in the module, and the index of its layer, or -1.
-func roomOf(pkg string) (string, int) {
-	for row, entries := range rows {
+func layerOf(pkg string) (string, int) {
+	for row, entries := range layers {
 		for _, entry := range entries {
 			if within, ok := strings.CutSuffix(entry, "/*"); ok {
 				// internal/component/addon only groups packages, and is not an entry itself.
@@ -62,8 +62,8 @@ func roomOf(pkg string) (string, int) {
 func upward(imports [][2]string) []string {
 	var wrong []string
 	for _, i := range imports {
-		from, fromRow := roomOf(i[0])
-		to, toRow := roomOf(i[1])
+		from, fromRow := layerOf(i[0])
+		to, toRow := layerOf(i[1])
 		switch {
 		case fromRow < 0:
 			wrong = append(wrong, fmt.Sprintf("package %s is not in any layer: add it to the table in imports_test.go", i[0]))

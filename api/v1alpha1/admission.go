@@ -57,8 +57,8 @@ func (v *validation) checkAdmission(a APIServer) {
 	}
 	v.between(limit, a.EventRateLimit, 1, 100_000)
 	for _, field := range []string{security, limit} {
-		if a.OwnAdmission() && v.stated(field) {
-			v.say(field, "only one of the two", "the file in apiServer.extraArgs.%s would override it", AdmissionFlag)
+		if a.OwnAdmission() && v.isSet(field) {
+			v.reject(field, "only one of the two", "the file in apiServer.extraArgs.%s would override it", AdmissionFlag)
 		}
 	}
 }

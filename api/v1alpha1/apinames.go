@@ -10,7 +10,7 @@ import (
 
 // warnAboutAPINames warns about workers that share a name or address with the API. The same CA signs kubelet and API
 // server certificates, so such a worker gets no serving certificate: it could use one to impersonate the API.
-func (v *validation) warnOfAPINames(c *Cluster) {
+func (v *validation) warnAboutAPINames(c *Cluster) {
 	canonical := func(san string) string {
 		if a, err := netip.ParseAddr(san); err == nil {
 			return a.Unmap().String()

@@ -82,8 +82,8 @@ func (b *Backup) setDefaults(cluster string) {
 
 // bucketName and objectPrefix match the names that all S3-compatible stores accept.
 var (
-	bucketName   = form(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
-	objectPrefix = form(`^[A-Za-z0-9][A-Za-z0-9._-]*(/[A-Za-z0-9][A-Za-z0-9._-]*)*$`)
+	bucketName   = lazyRegexp(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+	objectPrefix = lazyRegexp(`^[A-Za-z0-9][A-Za-z0-9._-]*(/[A-Za-z0-9][A-Za-z0-9._-]*)*$`)
 )
 
 // checkBackup validates the backup section.
@@ -91,7 +91,7 @@ func (v *validation) checkBackup(b Backup) {
 	if b.Schedule != "" {
 		_, err := cron.ParseStandard(b.Schedule)
 		if err != nil || strings.ContainsAny(b.Schedule, "=") || strings.HasPrefix(b.Schedule, "@every") {
-			v.say("backup.schedule", `minute, hour, day of the month, month and day of the week, such as "0 */6 * * *"`,
+			v.reject("backup.schedule", `minute, hour, day of the month, month and day of the week, such as "0 */6 * * *"`,
 				"%q is invalid", b.Schedule)
 		}
 	}
@@ -99,7 +99,7 @@ func (v *validation) checkBackup(b Backup) {
 	v.between("backup.retention.daily", b.Retention.Daily, 0, 1000)
 	v.between("backup.retention.weekly", b.Retention.Weekly, 0, 1000)
 	if b.Directory != "" {
-		v.checkOwnDirectory("backup.directory", b.Directory, DefaultBackups)
+		v.checkDedicatedDirectory("backup.directory", b.Directory, DefaultBackups)
 	}
 	for i, r := range b.Recipients {
 		if _, err := age.ParseX25519Recipient(r); err != nil {
@@ -107,7 +107,7 @@ func (v *validation) checkBackup(b Backup) {
 			if strings.HasPrefix(strings.ToUpper(r), "AGE-SECRET-KEY") {
 				r, what = "AGE-SECRET-KEY-…", "%s is a secret key, which must not be in the cluster file"
 			}
-			v.say(fmt.Sprintf("backup.recipients[%d]", i),
+			v.reject(fmt.Sprintf("backup.recipients[%d]", i),
 				"an age public key, which starts with age1; create one with \"kubewright backup key\"", what, r)
 		}
 	}
@@ -119,14 +119,14 @@ func (v *validation) checkBackup(b Backup) {
 		if u, err := url.Parse(s.Endpoint); s.Endpoint != "" && (err != nil || u.Scheme != "https" &&
 			u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" ||
 			u.RawQuery != "" || u.Fragment != "") {
-			v.say(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
+			v.reject(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
 				withoutSecrets(s.Endpoint))
 		}
 		v.matches(field+".prefix", s.Prefix, objectPrefix, "letters, digits, and any of - _ . and / between them")
 		name := cmp.Or(s.Name, s.Bucket)
 		if slices.ContainsFunc(b.S3[:i],
 			func(o S3Store) bool { return cmp.Or(o.Name, o.Bucket) == name && name != "" }) {
-			v.say(field+".name", "a unique name", "%s is given twice", name)
+			v.reject(field+".name", "a unique name", "%s is given twice", name)
 		}
 		v.checkCredentials(field+".credentials", s.Credentials)
 	}

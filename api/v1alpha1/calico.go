@@ -57,22 +57,22 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	case v.hasProblem("network.plugin"):
 		return
 	case n.Policy && n.Plugin == NoPlugin:
-		v.say("network.policy", "another network.plugin, or remove this field",
+		v.reject("network.policy", "another network.plugin, or remove this field",
 			"with network.plugin none, your own plugin must enforce NetworkPolicies")
-	case !n.Policy && n.Plugin == Calico && v.stated("network.policy"):
-		v.say("network.policy", "true, or remove this field", "Calico always enforces NetworkPolicies")
+	case !n.Policy && n.Plugin == Calico && v.isSet("network.policy"):
+		v.reject("network.policy", "true, or remove this field", "Calico always enforces NetworkPolicies")
 	case !n.UsesCalico() && o != CalicoOptions{}:
-		v.say(field, "network.plugin calico, or remove this section", "network.plugin is %s", n.Plugin)
+		v.reject(field, "network.plugin calico, or remove this section", "network.plugin is %s", n.Plugin)
 		return
 	}
 	v.between(field+".typha", o.Typha, 1, 20)
 	if o.Typha > c.nodes() && !v.hasProblem(field+".typha") {
-		v.say(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
+		v.reject(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
 	}
 	if n.Plugin != Calico {
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
-			if n.Policy && v.stated(field+name) {
-				v.say(field+name, "network.plugin calico, or remove this field", "with network.plugin %s, Calico only enforces NetworkPolicies",
+			if n.Policy && v.isSet(field+name) {
+				v.reject(field+name, "network.plugin calico, or remove this field", "with network.plugin %s, Calico only enforces NetworkPolicies",
 					n.Plugin)
 			}
 		}
@@ -86,11 +86,11 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 		if p.Addr().Is6() {
 			size, at = o.BlockSizeIPv6, at+"IPv6"
 			if kind, _ := o.Tunnel(); kind == IPIP {
-				v.say(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
+				v.reject(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
 			}
 		}
 		if bits := size - p.Bits(); p.IsValid() && !v.hasProblem(at) && (bits < 0 || 1<<min(bits, 20) < c.nodes()) {
-			v.say(at, "a longer prefix, or a larger Pod CIDR", "%s is too small to give a /%d block to each of %d nodes", p, size, c.nodes())
+			v.reject(at, "a longer prefix, or a larger Pod CIDR", "%s is too small to give a /%d block to each of %d nodes", p, size, c.nodes())
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (v *validation) checkControlCharacters() {
 	}
 	for _, field := range slices.Sorted(maps.Keys(v.controls)) {
 		if !refused[field] {
-			v.say(field, "a string without line breaks, tabs or other control characters",
+			v.reject(field, "a string without line breaks, tabs or other control characters",
 				"it contains the control character %q", v.controls[field])
 		}
 	}

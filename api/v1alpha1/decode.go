@@ -33,7 +33,7 @@ type document struct {
 func (d *document) visit() bool {
 	if d.nodes++; d.nodes > maxNodes && !d.tooLarge {
 		d.tooLarge = true
-		d.say("", "", "the file is too large when its YAML aliases are expanded")
+		d.reject("", "", "the file is too large when its YAML aliases are expanded")
 	}
 	return !d.tooLarge
 }
@@ -46,7 +46,7 @@ const maxMerges = 8
 
 // reject records a problem with a field. want describes the expected value, and wrong is a format string that describes
 // the error.
-func (d *document) say(field, want, wrong string, a ...any) {
+func (d *document) reject(field, want, wrong string, a ...any) {
 	wrong = fmt.Sprintf(wrong, a...)
 	if at, name, _ := lookalike(wrong); at >= 0 { // the quoted value would otherwise look correct
 		wrong += ": it contains " + name
@@ -106,7 +106,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		d.decodeStruct(n, field, v)
 	case reflect.Slice:
 		if n.Kind != yaml.SequenceNode {
-			d.say(field, "a list", "it is %s", kindOf(n))
+			d.reject(field, "a list", "it is %s", kindOf(n))
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
@@ -135,11 +135,11 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 			merges = append(merges, value)
 		case k.Kind != yaml.ScalarNode:
 			d.positions[field] = position{k.Line, k.Column}
-			d.say(field, "a string", "a key is %s", kindOf(k))
+			d.reject(field, "a string", "a key is %s", kindOf(k))
 		case values[k.Value] != nil:
 			if depth == 0 {
 				d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-				d.say(join(field, k.Value), "", "it is given twice")
+				d.reject(join(field, k.Value), "", "it is given twice")
 			}
 		default:
 			keys = append(keys, k)
@@ -156,11 +156,11 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 				from = from.Alias
 			}
 			if from.Kind != yaml.MappingNode {
-				d.say(field, "an alias of a map", "<< merges %s", kindOf(from))
+				d.reject(field, "an alias of a map", "<< merges %s", kindOf(from))
 				continue
 			}
 			if depth >= maxMerges {
-				d.say(field, "", "merge keys (<<) are nested too deeply")
+				d.reject(field, "", "merge keys (<<) are nested too deeply")
 				return keys, values
 			}
 			more, of := d.pairs(from, field, depth+1)
@@ -183,7 +183,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 	}
 	if n.Kind != yaml.MappingNode {
 		names := slices.Sorted(maps.Keys(fieldsOf(v.Type())))
-		d.say(field, "a map with the fields "+strings.Join(names, ", "), "it is %s", kindOf(n))
+		d.reject(field, "a map with the fields "+strings.Join(names, ", "), "it is %s", kindOf(n))
 		return
 	}
 	fields := fieldsOf(v.Type())
@@ -192,11 +192,11 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-			want := calledHere(k.Value)
+			want := equivalentField(k.Value)
 			if _, here := fields[want]; !here {
 				want = "one of " + strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
 			}
-			d.say(join(field, k.Value), want, "unknown field")
+			d.reject(join(field, k.Value), want, "unknown field")
 			continue
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
@@ -215,7 +215,7 @@ func fieldsOf(t reflect.Type) map[string]int {
 
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		d.say(field, "a map", "it is %s", kindOf(n))
+		d.reject(field, "a map", "it is %s", kindOf(n))
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
@@ -234,13 +234,13 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 
 func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.ScalarNode {
-		d.say(field, wantOf(v), "it is %s", kindOf(n))
+		d.reject(field, expectedType(v), "it is %s", kindOf(n))
 		return
 	}
 	switch v.Kind() {
 	case reflect.String:
 		if n.Tag != "!!str" && field != "kubernetesVersion" { // quoting would not make 1.37 a valid version
-			d.say(field, "a string: put it in quotes", "%s is %s", shown(field, n.Value), kindOf(n))
+			d.reject(field, "a string: put it in quotes", "%s is %s", maskSecret(field, n.Value), kindOf(n))
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
@@ -248,17 +248,17 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	case reflect.Bool:
 		var b bool
 		if n = unquoted(n); n.Tag != "!!bool" || n.Decode(&b) != nil {
-			d.say(field, wantOf(v), "%q is %s", n.Value, kindOf(n))
+			d.reject(field, expectedType(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
 		v.SetBool(b)
 	case reflect.Int:
 		var i int
 		if n = unquoted(n); n.Tag != "!!int" || n.Decode(&i) != nil {
-			d.say(field, wantOf(v), "%q is %s", n.Value, kindOf(n))
+			d.reject(field, expectedType(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
-		d.warnOfOctal(field, n, int64(i))
+		d.warnAboutOctal(field, n, int64(i))
 		v.SetInt(int64(i))
 	default:
 		panic("unsupported type for a cluster file field: " + v.Type().String())
@@ -281,7 +281,7 @@ func unquoted(n *yaml.Node) *yaml.Node {
 }
 
 // warnAboutOctal warns if a leading zero changed the value of a number by making it octal.
-func (d *document) warnOfOctal(field string, n *yaml.Node, read int64) {
+func (d *document) warnAboutOctal(field string, n *yaml.Node, read int64) {
 	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != read {
 		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, read),
 			fmt.Sprintf("%s is octal, and is read as %d", n.Value, read))
@@ -290,7 +290,7 @@ func (d *document) warnOfOctal(field string, n *yaml.Node, read int64) {
 
 // maskSecret returns a value for use in a message. It hides values in credentials, where a password may have been put
 // in the wrong field.
-func shown(field, value string) string {
+func maskSecret(field, value string) string {
 	if strings.Contains(field, ".credentials") {
 		return "…"
 	}
@@ -298,7 +298,7 @@ func shown(field, value string) string {
 }
 
 // expectedType describes the type of a scalar field, for error messages.
-func wantOf(v reflect.Value) string {
+func expectedType(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Bool:
 		return "true or false"

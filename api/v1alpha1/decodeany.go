@@ -35,7 +35,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int) any {
 			at := fmt.Sprintf("%s[%d]", field, i)
 			value := d.decodeAny(c, at, depth+1)
 			if d.empty[at] {
-				d.say(at, "a value", "it is empty")
+				d.reject(at, "a value", "it is empty")
 			}
 			list = append(list, value)
 		}
@@ -50,11 +50,11 @@ func (d *document) visitAny(field string, depth int) bool {
 	case d.values > maxAnyValues:
 		return false
 	case depth > maxAnyDepth:
-		d.say(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
+		d.reject(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
 		return false
 	}
 	if d.values++; d.values > maxAnyValues {
-		d.say(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values when YAML aliases are expanded")
+		d.reject(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values when YAML aliases are expanded")
 		return false
 	}
 	return true
@@ -66,7 +66,7 @@ func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int) map[strin
 	for _, k := range keys {
 		if len(k.Value) == 0 || len(k.Value) > maxAnyKey {
 			d.positions[field] = position{k.Line, k.Column}
-			d.say(field, fmt.Sprintf("keys of 1 to %d characters", maxAnyKey), "a key has %d characters", len(k.Value))
+			d.reject(field, fmt.Sprintf("keys of 1 to %d characters", maxAnyKey), "a key has %d characters", len(k.Value))
 			continue
 		}
 		if value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1); value != nil {
@@ -91,7 +91,7 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 	case "!!int":
 		var i int64
 		if n.Decode(&i) == nil {
-			d.warnOfOctal(field, n, i)
+			d.warnAboutOctal(field, n, i)
 			return i
 		}
 	case "!!float":
@@ -100,9 +100,9 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 			return f
 		}
 	case "!!timestamp":
-		d.say(field, "a string: put it in quotes", "%s is %s", n.Value, kindOf(n))
+		d.reject(field, "a string: put it in quotes", "%s is %s", n.Value, kindOf(n))
 		return nil
 	}
-	d.say(field, "a string, a number, true or false", "%q is %s that JSON cannot represent", n.Value, kindOf(n))
+	d.reject(field, "a string, a number, true or false", "%q is %s that JSON cannot represent", n.Value, kindOf(n))
 	return nil
 }

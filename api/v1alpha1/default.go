@@ -63,7 +63,7 @@ func expandAll(names []string) []string {
 // setKubernetesDefaults fills in the defaults for the Kubernetes components and add-ons.
 func (c *Cluster) setKubernetesDefaults() {
 	c.Endpoint.Kind = cmp.Or(c.Endpoint.Kind, LocalEndpoint)
-	c.Endpoint.Name = cmp.Or(c.Endpoint.Name, c.Endpoint.ownName(), "api."+c.Name+".internal")
+	c.Endpoint.Name = cmp.Or(c.Endpoint.Name, c.Endpoint.loadBalancerName(), "api."+c.Name+".internal")
 	n := &c.Network
 	if len(n.PodRanges) == 0 {
 		n.PodRanges = []string{"10.244.0.0/16"}
@@ -144,7 +144,7 @@ func (k *Keepalived) setDefaults(c *Cluster) {
 
 // loadBalancerName returns the DNS name of the external load balancer. It returns "" if the address is an IP address or
 // if nodes do not use an external load balancer.
-func (e Endpoint) ownName() string {
+func (e Endpoint) loadBalancerName() string {
 	if _, err := netip.ParseAddr(e.Address); err == nil || e.Kind != ExternalEndpoint || e.Local {
 		return ""
 	}

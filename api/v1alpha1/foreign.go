@@ -31,7 +31,7 @@ func (d *document) foreign(root *yaml.Node) bool {
 	}
 	if key != nil {
 		d.positions[key.Value] = position{key.Line, key.Column}
-		d.say(key.Value, `name and hosts at the top level; convert the file with "kubewright import"`,
+		d.reject(key.Value, `name and hosts at the top level; convert the file with "kubewright import"`,
 			"the file looks like %s", like)
 	}
 	return key != nil
@@ -39,7 +39,7 @@ func (d *document) foreign(root *yaml.Node) bool {
 
 // equivalentField returns the cluster file field that corresponds to a name from Kubernetes or another installer, or ""
 // if there is none.
-func calledHere(name string) string {
+func equivalentField(name string) string {
 	switch strings.ToLower(name) {
 	case "podcidr", "podcidrs", "podsubnet", "clustercidr":
 		return "podRanges"

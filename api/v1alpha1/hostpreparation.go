@@ -74,12 +74,12 @@ func (v *validation) checkPreparation(p HostPreparation) {
 		at := join(field+".sysctls", name)
 		v.matches(at, name, sysctlName, "a name such as net.ipv4.ip_forward")
 		if strings.ContainsAny(p.Sysctls[name], "\n\r") {
-			v.say(at, "one line", "the value has several lines")
+			v.reject(at, "one line", "the value has several lines")
 		}
 		if value := strings.TrimSpace(p.Sysctls[name]); value != "" && (name == "fs.nr_open" || name == "fs/nr_open") {
 			least := cmp.Or(p.OpenFiles, defaultOpenFiles)
 			if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(least, 0)) {
-				v.say(at, fmt.Sprintf("at least %d, the value of hostPreparation.openFiles", least),
+				v.reject(at, fmt.Sprintf("at least %d, the value of hostPreparation.openFiles", least),
 					"%q is below the open file limit", value)
 			}
 		}
@@ -87,7 +87,7 @@ func (v *validation) checkPreparation(p HostPreparation) {
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 	if p.TimeZone != "" {
 		if _, err := time.LoadLocation(p.TimeZone); err != nil || p.TimeZone == "Local" {
-			v.say(field+".timeZone", "an IANA time zone name, such as Europe/Berlin", "%q is not a known time zone",
+			v.reject(field+".timeZone", "an IANA time zone name, such as Europe/Berlin", "%q is not a known time zone",
 				p.TimeZone)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 const maxRange = 10_000
 
 var (
-	rangeInBrackets = form(`^([^\[\]]*)\[([0-9]+)-([0-9]+)\]([^\[\]]*)$`)
-	rangeOfIPs      = form(`^([0-9a-fA-F.:]+)-([0-9a-fA-F.:]+)$`)
+	rangeInBrackets = lazyRegexp(`^([^\[\]]*)\[([0-9]+)-([0-9]+)\]([^\[\]]*)$`)
+	rangeOfIPs      = lazyRegexp(`^([0-9a-fA-F.:]+)-([0-9a-fA-F.:]+)$`)
 )
 
 // expand expands a range such as "worker[001-200]" or "192.0.2.[11-13]". If the first number has a leading zero, all

@@ -50,7 +50,7 @@ func (v *validation) checkKeys(c *Cluster) {
 	v.checkAuthority("frontProxy", all.FrontProxy)
 	v.checkAuthority("kubelet", all.Kubelet)
 	if c.Etcd.External.Wanted() && all.Etcd != (Authority{}) {
-		v.say("certificates.authorities.etcd", "etcd.external.ca instead", "etcd is external")
+		v.reject("certificates.authorities.etcd", "etcd.external.ca instead", "etcd is external")
 	}
 	accounts := c.Certificates.ServiceAccounts
 	v.checkGeneration("certificates.serviceAccounts", accounts.Generation)
@@ -64,18 +64,18 @@ func (v *validation) checkAuthority(name string, a Authority) {
 	v.checkEarlier(at+".distrust", a.Distrust, a.Generation)
 	v.checkEarlier(at+".forget", a.Forget, a.Generation)
 	if a.Key != "" && a.Certificate == "" {
-		v.say(at+".key", "the certificate field as well", "a key is set without a certificate")
+		v.reject(at+".key", "the certificate field as well", "a key is set without a certificate")
 	}
 }
 
 func (v *validation) checkGeneration(of string, generation int) {
 	if generation < 0 || generation > maxGeneration {
-		v.say(of+".generation", "a number from 1 to 99999999", "it is %d", generation)
+		v.reject(of+".generation", "a number from 1 to 99999999", "it is %d", generation)
 	}
 }
 
 func (v *validation) checkEarlier(at string, earlier, generation int) {
 	if earlier < 0 || earlier >= max(generation, 1) {
-		v.say(at, "an earlier generation", "it is %d, and the generation is %d", earlier, max(generation, 1))
+		v.reject(at, "an earlier generation", "it is %d, and the generation is %d", earlier, max(generation, 1))
 	}
 }

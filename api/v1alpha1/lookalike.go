@@ -11,7 +11,7 @@ import (
 // word processors and East Asian keyboards. The offset is -1 if there is none.
 func lookalike(s string) (offset int, name, want string) {
 	for at, r := range s {
-		if kind, meant := passesFor(r); kind != "" {
+		if kind, meant := describeLookalike(r); kind != "" {
 			return at, fmt.Sprintf("%s (%#U)", kind, r), meant
 		}
 	}
@@ -20,7 +20,7 @@ func lookalike(s string) (offset int, name, want string) {
 
 // describeLookalike describes a lookalike character and its intended replacement. It returns empty strings for any
 // other character.
-func passesFor(r rune) (kind, meant string) {
+func describeLookalike(r rune) (kind, meant string) {
 	switch {
 	case r <= unicode.MaxASCII:
 	case r == '\u00a0' || r == '\u202f':

@@ -31,10 +31,10 @@ func (v *validation) checkMonitoring(c *Cluster) {
 func (v *validation) checkMonitored(field string, args map[string]string) {
 	const bind, paths = "bind-address", "authorization-always-allow-paths"
 	if a, given := args[bind]; given && a != "127.0.0.1" {
-		v.say(join(field, bind), "either this flag or monitoring, not both",
+		v.reject(join(field, bind), "either this flag or monitoring, not both",
 			"with monitoring, this component serves metrics without authentication, which is safe only on 127.0.0.1")
 	}
 	if _, given := args[paths]; given {
-		v.say(join(field, paths), "either this flag or monitoring, not both", "monitoring sets this flag")
+		v.reject(join(field, paths), "either this flag or monitoring, not both", "monitoring sets this flag")
 	}
 }

@@ -12,7 +12,7 @@ type Mount struct {
 
 func (v *validation) checkMounts(field string, list []Mount) {
 	for i, m := range list {
-		if !isPlace(m.Path) {
+		if !isCleanAbsPath(m.Path) {
 			v.wrongOrMissing(fmt.Sprintf("%s[%d].path", field, i), m.Path, "the absolute path of a directory")
 		}
 	}

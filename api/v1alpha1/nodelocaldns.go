@@ -45,7 +45,7 @@ func (c *Cluster) podsHaveFamily(ipv6 bool) bool {
 
 // reservedAddresses are used by other services. A cache on one of them would make that service unreachable from the
 // node and its Pods.
-var othersAddresses = []struct{ cidr, whose string }{
+var reservedAddresses = []struct{ cidr, whose string }{
 	{"169.254.0.0/24", "Tencent Cloud and Oracle Cloud services"},
 	{"169.254.1.1/32", "Calico's Pod gateway"},
 	{"169.254.2.0/24", "Oracle Cloud block volumes"},
@@ -62,26 +62,26 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 	const field = "addons.nodeLocalDNS"
 	n, a := c.Addons.NodeLocalDNS, c.DNSCacheAddress()
 	if !n.Enabled {
-		if n.Address != "" && !v.stated(field+".enabled") {
-			v.say(field+".address", "enabled: true as well", "the DNS cache is off by default")
+		if n.Address != "" && !v.isSet(field+".enabled") {
+			v.reject(field+".address", "enabled: true as well", "the DNS cache is off by default")
 		}
 		return
 	}
-	if why := c.unfitForDNSCache(a); why != "" {
-		v.say(field+".address", "an unused address in 169.254.0.0/16 or fd00::/8", "%s", why)
+	if why := c.dnsCacheAddressProblem(a); why != "" {
+		v.reject(field+".address", "an unused address in 169.254.0.0/16 or fd00::/8", "%s", why)
 	}
 	if len(c.Kubelet.ClusterDNS) > 2 {
-		v.say("kubelet.clusterDNS", "at most 2", "Pods use at most 3 name servers, and %s is the first", field)
+		v.reject("kubelet.clusterDNS", "at most 2", "Pods use at most 3 name servers, and %s is the first", field)
 	}
 	for i, s := range c.Kubelet.ClusterDNS {
 		if server, err := netip.ParseAddr(s); err == nil && server.IsLinkLocalUnicast() {
-			v.say(fmt.Sprintf("kubelet.clusterDNS[%d]", i), "the address of a Service, or no kubelet.clusterDNS",
+			v.reject(fmt.Sprintf("kubelet.clusterDNS[%d]", i), "the address of a Service, or no kubelet.clusterDNS",
 				"%s forwards to these addresses, and adds its own address automatically", field)
 		}
 	}
 	for i, s := range c.Addons.CoreDNS.Upstream {
 		if server, err := netip.ParseAddr(s); err == nil && server == a {
-			v.say(fmt.Sprintf("addons.coreDNS.upstream[%d]", i), "a name server outside of the cluster",
+			v.reject(fmt.Sprintf("addons.coreDNS.upstream[%d]", i), "a name server outside of the cluster",
 				"%s is the DNS cache, which forwards to CoreDNS and would create a loop", a)
 		}
 	}
@@ -89,7 +89,7 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 }
 
 // dnsCacheAddressProblem returns the reason why the cache cannot use an address, or "" if it can.
-func (c *Cluster) unfitForDNSCache(a netip.Addr) string {
+func (c *Cluster) dnsCacheAddressProblem(a netip.Addr) string {
 	in := func(cidr string) bool {
 		p, err := netip.ParsePrefix(cidr)
 		return err == nil && p.Contains(a)
@@ -113,7 +113,7 @@ func (c *Cluster) unfitForDNSCache(a netip.Addr) string {
 			return fmt.Sprintf("%s is the address of host %s", a, h.Name)
 		}
 	}
-	for _, o := range othersAddresses {
+	for _, o := range reservedAddresses {
 		if in(o.cidr) {
 			return fmt.Sprintf("%s is reserved for %s", a, o.whose)
 		}

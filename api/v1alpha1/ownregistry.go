@@ -35,7 +35,7 @@ type OwnRegistry struct {
 const defaultRegistryDir = "/var/lib/kubewright-registry"
 
 // plainPath matches paths that need no quoting in a systemd unit.
-var plainPath = form(`^[A-Za-z0-9_./-]+$`)
+var plainPath = lazyRegexp(`^[A-Za-z0-9_./-]+$`)
 
 // HasRegistry reports whether any host has the registry role.
 func (c *Cluster) HasRegistry() bool {
@@ -79,7 +79,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	c.setKubernetesDefaults()
 	if !c.HasRegistry() {
 		if (len(c.Registry.Users) > 0 || c.Registry.Address != "") && !v.hasProblem("hosts") {
-			v.say("registry", "a host with that role; configure external registries in registries",
+			v.reject("registry", "a host with that role; configure external registries in registries",
 				"no host has the role %s", RegistryRole)
 		}
 		return
@@ -97,7 +97,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 		v.checkCredentials(field, u)
 		v.matches(field+".username", u.Username, userName, "letters, digits, and _ . -, at most 32")
 		if seen[u.Username] {
-			v.say(field+".username", "", "%s is given twice", u.Username)
+			v.reject(field+".username", "", "%s is given twice", u.Username)
 		}
 		seen[u.Username] = u.Username != ""
 	}
@@ -105,11 +105,11 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == r.Host() {
 			v.wrongOrMissing(at, withoutSecrets(host), "the host of another registry, such as quay.io")
 		} else if slices.Contains(r.MirrorOf[:i], host) {
-			v.say(at, "", "%s is given twice", host)
+			v.reject(at, "", "%s is given twice", host)
 		}
 	}
 	if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == r.Host() }); i >= 0 {
-		v.say(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and credentials automatically",
+		v.reject(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and credentials automatically",
 			"%s is the cluster's own registry", r.Host())
 	}
 }
@@ -118,15 +118,15 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 	const field, want = "registry.address", "a DNS name with a dot, or an IPv4 address, where the registry is reachable"
 	address := c.Registry.Address
 	switch ip, _ := netip.ParseAddr(address); {
-	case !v.stated(field) && v.hasProblem("endpoint"):
+	case !v.isSet(field) && v.hasProblem("endpoint"):
 	case address == "":
-		v.say(field, want+", or endpoint.kind: keepalived",
+		v.reject(field, want+", or endpoint.kind: keepalived",
 			"it is missing, and an endpoint of kind local has no address that users could push to")
 	case strings.EqualFold(address, c.Endpoint.Name):
-		v.say(field, "another DNS name of the load balancer, or its IPv4 address",
+		v.reject(field, "another DNS name of the load balancer, or its IPv4 address",
 			"%s is the API endpoint's name, so the registry's certificate could be used to impersonate the API", address)
 	case ip.Is6():
-		v.say(field, want, "%s is an IPv6 address, which some runtimes do not accept in image names", address)
+		v.reject(field, want, "%s is an IPv6 address, which some runtimes do not accept in image names", address)
 	case !dnsName().MatchString(address) || !isAddressOrName(address) || !strings.Contains(address, ".") ||
 		ip.IsLoopback() || ip.IsUnspecified():
 		v.wrongOrMissing(field, withoutSecrets(address), want)
@@ -140,9 +140,9 @@ func (v *validation) checkRegistryPort(c *Cluster) {
 	maps.Copy(taken, takenPorts)
 	switch who, is := taken[port]; {
 	case is:
-		v.say("registry.port", "another port", "port %d is used by %s", port, who)
-	case c.ofServices(port):
-		v.say("registry.port", "another port", "port %d is in the NodePort range, 30000 to 32767", port)
+		v.reject("registry.port", "another port", "port %d is used by %s", port, who)
+	case c.isNodePort(port):
+		v.reject("registry.port", "another port", "port %d is in the NodePort range, 30000 to 32767", port)
 	default:
 		v.checkPortsFree(c, "the registry", port)
 	}
@@ -152,7 +152,7 @@ func (v *validation) checkRegistryPort(c *Cluster) {
 func (v *validation) checkRegistryDir(c *Cluster) {
 	const field = "registry.dataDir"
 	dir := c.Registry.DataDir
-	if v.checkOwnDirectory(field, dir, defaultRegistryDir); v.hasProblem(field) {
+	if v.checkDedicatedDirectory(field, dir, defaultRegistryDir); v.hasProblem(field) {
 		return
 	}
 	v.matches(field, dir, plainPath, "a path of letters, digits, and _ . -")
@@ -162,7 +162,7 @@ func (v *validation) checkRegistryDir(c *Cluster) {
 	}
 	for _, other := range others {
 		if other != "" && (strings.HasPrefix(dir+"/", other+"/") || strings.HasPrefix(other, dir+"/")) {
-			v.say(field, "a dedicated directory", "%s overlaps with %s, which a reset empties", dir, other)
+			v.reject(field, "a dedicated directory", "%s overlaps with %s, which a reset empties", dir, other)
 			return
 		}
 	}

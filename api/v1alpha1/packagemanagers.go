@@ -48,9 +48,9 @@ func (m PackageManager) URL() string {
 }
 
 var (
-	rpmName       = form(`^[A-Za-z0-9_][A-Za-z0-9_+.-]*$`)
-	repositoryURL = form(`^(https?://[^\s/#?]+|file:///)[^\s#?]*$`)
-	aptSuite      = form(`^([\w./+-]*/|[\w./+-]*\w( [\w./+-]+)+)$`)
+	rpmName       = lazyRegexp(`^[A-Za-z0-9_][A-Za-z0-9_+.-]*$`)
+	repositoryURL = lazyRegexp(`^(https?://[^\s/#?]+|file:///)[^\s#?]*$`)
+	aptSuite      = lazyRegexp(`^([\w./+-]*/|[\w./+-]*\w( [\w./+-]+)+)$`)
 )
 
 func (v *validation) checkPackageManager(name string, m PackageManager) {
@@ -65,17 +65,17 @@ func (v *validation) checkPackageManager(name string, m PackageManager) {
 	}
 	switch url := m.URL(); {
 	case m.Source == FromBundle && name != "apt":
-		v.say(field+".source", "host or a URL", "bundles have packages for apt only")
+		v.reject(field+".source", "host or a URL", "bundles have packages for apt only")
 	case strings.ContainsAny(url, "@?"): // secrets would appear in plans and errors
-		v.say(field+".source", "a URL without them, or host", "the URL contains credentials or a query")
+		v.reject(field+".source", "a URL without them, or host", "the URL contains credentials or a query")
 	case url != "" && !repositoryURL().MatchString(url):
 		v.wrongOrMissing(field+".source", url, "bundle, host, or a URL with http, https or file")
 	case url != "" && m.Key == "":
 		v.wrongOrMissing(field+".key", "", "a file with the public key that the repository is signed with")
 	case url == "" && m.Key != "":
-		v.say(field+".key", "a URL as source, or no key", "it is only used with a URL")
+		v.reject(field+".key", "a URL as source, or no key", "it is only used with a URL")
 	case m.Suite != "" && (url == "" || name != "apt"):
-		v.say(field+".suite", "no suite", "it is only used with a URL for apt")
+		v.reject(field+".suite", "no suite", "it is only used with a URL for apt")
 	default:
 		v.matches(field+".suite", m.Suite, aptSuite, `a suite with components, such as "bookworm main"`)
 	}

@@ -40,11 +40,11 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 }
 
 // yamlLine matches the line number and message in an error from the YAML library.
-var yamlLine = form(`line (\d+): (.*)`)
+var yamlLine = lazyRegexp(`line (\d+): (.*)`)
 
 // countedFromZero matches errors from the YAML library's parser, which numbers lines from 0. Its scanner numbers them
 // from 1.
-var countedFromZero = form(`^did not find expected (key|node content|'-' indicator|',' or |<document start>)`)
+var countedFromZero = lazyRegexp(`^did not find expected (key|node content|'-' indicator|',' or |<document start>)`)
 
 // read parses the file into a YAML tree. On failure, it records a problem and returns nil.
 func (d *document) read(content []byte) *yaml.Node {
@@ -52,7 +52,7 @@ func (d *document) read(content []byte) *yaml.Node {
 	var n, more yaml.Node
 	err := decoder.Decode(&n)
 	if errors.Is(err, io.EOF) || err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null") {
-		d.say("", "apiVersion, kind, name and hosts", "the file is empty")
+		d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
 		return nil
 	}
 	if err == nil && d.foreign(n.Content[0]) {
@@ -65,7 +65,7 @@ func (d *document) read(content []byte) *yaml.Node {
 		}
 		if err == nil {
 			d.positions[""] = position{max(1, more.Line), max(1, more.Column)}
-			d.say("", "one document", "the file contains several YAML documents, separated by ---")
+			d.reject("", "one document", "the file contains several YAML documents, separated by ---")
 			return nil
 		}
 	}
@@ -79,6 +79,6 @@ func (d *document) read(content []byte) *yaml.Node {
 		}
 	}
 	d.notYAML = true
-	d.say("", "YAML", "invalid YAML: %s", wrong)
+	d.reject("", "YAML", "invalid YAML: %s", wrong)
 	return nil
 }

@@ -211,7 +211,7 @@ func TestDataDirOfEtcd(t *testing.T) {
 
 // Each managed setting has a valid name, has either a replacement field or a reason, and is listed only once.
 func TestOwned(t *testing.T) {
-	for name, list := range map[string][]owned{"etcd": etcdFlags, "API server": apiServerFlags,
+	for name, list := range map[string][]managedSetting{"etcd": etcdFlags, "API server": apiServerFlags,
 		"controller manager": controllerManagerFlags, "scheduler": managerFlags} {
 		for _, o := range list {
 			if !flagName().MatchString(strings.TrimRight(o.name, "-*")) {
@@ -219,14 +219,14 @@ func TestOwned(t *testing.T) {
 			}
 		}
 	}
-	for name, list := range map[string][]owned{"etcd": etcdFlags, "API server": apiServerFlags,
+	for name, list := range map[string][]managedSetting{"etcd": etcdFlags, "API server": apiServerFlags,
 		"controller manager": controllerManagerFlags, "scheduler": managerFlags,
 		"kubelet": kubeletFields, "kube-proxy": kubeProxyFields} {
 		for i, o := range list {
 			if (o.instead == "") == (o.why == "") {
 				t.Errorf("%s: %s needs a field or a reason", name, o.name)
 			}
-			if slices.ContainsFunc(list[:i], func(other owned) bool { return other.name == o.name }) {
+			if slices.ContainsFunc(list[:i], func(other managedSetting) bool { return other.name == o.name }) {
 				t.Errorf("%s: %s is listed twice", name, o.name)
 			}
 		}
@@ -369,7 +369,7 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	for _, c := range slices.Concat(savedAlike(), savedWrong(), savedDoubtful()) {
+	for _, c := range slices.Concat(equivalentFiles(), mistypedFiles(), savedDoubtful()) {
 		f.Add([]byte(c.file))
 	}
 	f.Add([]byte("a: &a [*a, *a]\n<<: *a\n"))

@@ -39,11 +39,11 @@ func (v *validation) checkHostRuntimes(c *Cluster) {
 		field, r := v.fields[i]+".runtime", c.RuntimeOf(h)
 		oneOf(v, field+".name", h.Runtime.Name, "containerd", "cri-o", "docker")
 		if h.Runtime.Root != "" {
-			v.checkOwnDirectory(field+".root", r.Root, defaultRoot(r.Name))
+			v.checkDedicatedDirectory(field+".root", r.Root, defaultRoot(r.Name))
 		}
 		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
 			if dir != "" && (within(dir, r.Root) || within(r.Root, dir)) && !v.hasProblem(field+".root") {
-				v.say(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s", r.Root, dir)
+				v.reject(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s", r.Root, dir)
 			}
 		}
 	}

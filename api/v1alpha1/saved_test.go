@@ -36,7 +36,7 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-func savedAlike() []saved {
+func equivalentFiles() []saved {
 	return []saved{
 		{name: "byte order mark", file: "\ufeff" + typed},
 		{name: "Windows line ends", file: retyped("\n", "\r\n")},
@@ -58,7 +58,7 @@ func TestSavedAlike(t *testing.T) {
 		want.Hosts[22].Address != "198.51.100.20" || want.Hosts[22].SSH != (SSH{User: "admin", Port: 2222}) {
 		t.Fatalf("%+v, %v", want, err)
 	}
-	for _, c := range savedAlike() {
+	for _, c := range equivalentFiles() {
 		got, warnings, err := ParseWithWarnings("f", []byte(c.file))
 		if err != nil || len(warnings) > 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %v, %v, %+v", c.name, err, warnings, got)
@@ -69,7 +69,7 @@ func TestSavedAlike(t *testing.T) {
 	}
 }
 
-func savedWrong() []saved {
+func mistypedFiles() []saved {
 	const (
 		notUTF8  = "the line is not UTF-8, but GBK, Windows-1252 or the like"
 		asUTF8   = "; expected a file saved as UTF-8"
@@ -136,7 +136,7 @@ func savedWrong() []saved {
 }
 
 func TestSavedWrong(t *testing.T) {
-	for _, c := range savedWrong() {
+	for _, c := range mistypedFiles() {
 		if _, err := Parse("f", []byte(c.file)); err == nil || err.Error() != c.says {
 			t.Errorf("%s: got\n%v\nwant\n%s", c.name, err, c.says)
 		}

@@ -6,7 +6,7 @@ import (
 
 // blockHeader matches a line that starts a block scalar ("key: |"). Its groups capture the indentation of the key or
 // the dash.
-var blockHeader = form(`^(?:([ -]*)\S.*:|( *)-) +[|>][-+0-9]* *$`)
+var blockHeader = lazyRegexp(`^(?:([ -]*)\S.*:|( *)-) +[|>][-+0-9]* *$`)
 
 // syntaxOf removes comments, quoted strings and block scalars from lines, because they may contain any character. The
 // remaining characters keep their columns. It works on invalid YAML; when in doubt, it removes too much.

@@ -18,9 +18,9 @@ type typo struct {
 }
 
 var (
-	codeFence = form("^ *(```|~~~)")
-	tabIndent = form(`^[ -]*\t`)
-	bareRange = form(`[\w.:-]+\[[0-9]+[-:][0-9]+\][\w.:-]*`)
+	codeFence = lazyRegexp("^ *(```|~~~)")
+	tabIndent = lazyRegexp(`^[ -]*\t`)
+	bareRange = lazyRegexp(`[\w.:-]+\[[0-9]+[-:][0-9]+\][\w.:-]*`)
 )
 
 // typos returns the typos in a file, at most one per line.
@@ -34,7 +34,7 @@ func typos(file string, content []byte) []typo {
 			t.File, t.Line = file, i+1
 			found = append(found, t)
 		}
-		depth = max(0, depth+opened(syntax))
+		depth = max(0, depth+bracketBalance(syntax))
 	}
 	return found
 }
@@ -64,7 +64,7 @@ func typoIn(line, syntax string, depth int) typo {
 		return t
 	}
 	for _, at := range bareRange().FindAllStringIndex(syntax, -1) {
-		if before := syntax[:at[0]]; depth+opened(before) > 0 {
+		if before := syntax[:at[0]]; depth+bracketBalance(before) > 0 {
 			return behind(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
 		}
 	}
@@ -75,7 +75,7 @@ func typoIn(line, syntax string, depth int) typo {
 func isControl(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\u0085", r) }
 
 // bracketBalance returns the number of opening braces and brackets in s minus the number of closing ones.
-func opened(s string) int {
+func bracketBalance(s string) int {
 	return strings.Count(s, "{") + strings.Count(s, "[") - strings.Count(s, "}") - strings.Count(s, "]")
 }
 

@@ -34,9 +34,9 @@ var upstreamTypes = sync.OnceValue(func() map[string]any {
 // component would not start. A field that no supported Kubernetes version has is only a warning, because Kubernetes
 // ignores it. All supported versions are considered, because the file need not specify one.
 func (v *validation) checkUpstream(field string, config map[string]any, kind string) {
-	c := typeCheck{validation: v, said: map[string]bool{}}
+	c := typeCheck{validation: v, reported: map[string]bool{}}
 	for _, p := range v.problems {
-		c.said[p.Field] = true
+		c.reported[p.Field] = true
 	}
 	c.check(field, config, upstreamTypes()[kind])
 }
@@ -44,25 +44,25 @@ func (v *validation) checkUpstream(field string, config map[string]any, kind str
 // typeCheck validates values against upstream types. It skips fields that already have a problem.
 type typeCheck struct {
 	*validation
-	said map[string]bool
+	reported map[string]bool
 }
 
 func (c typeCheck) check(field string, value, of any) {
-	if c.said[field] {
+	if c.reported[field] {
 		return
 	}
 	switch of := of.(type) {
 	case map[string]any:
 		fields, ok := value.(map[string]any)
 		if !ok {
-			c.say(field, "a map", "it is %s", kindOfValue(value))
+			c.reject(field, "a map", "it is %s", kindOfValue(value))
 			return
 		}
 		c.checkFields(field, fields, of)
 	case []any:
 		list, ok := value.([]any)
 		if !ok {
-			c.say(field, "a list", "it is %s", kindOfValue(value))
+			c.reject(field, "a list", "it is %s", kindOfValue(value))
 			return
 		}
 		for i, one := range list {
@@ -71,9 +71,9 @@ func (c typeCheck) check(field string, value, of any) {
 	case string:
 		want := scalarTypes[of]
 		if text, ok := value.(string); ok && !want.fits(value) {
-			c.say(field, want.words, "%q is invalid", text)
+			c.reject(field, want.words, "%q is invalid", text)
 		} else if !want.fits(value) {
-			c.say(field, want.words, "it is %s", kindOfValue(value))
+			c.reject(field, want.words, "it is %s", kindOfValue(value))
 		}
 	}
 }
@@ -88,15 +88,15 @@ func (c typeCheck) checkFields(field string, fields, of map[string]any) {
 			c.check(at, fields[name], each)
 		case known:
 			c.check(at, fields[name], want)
-		case !c.said[at]:
-			c.warn(at, likeIt(name, of), "unknown field in all supported Kubernetes versions, so it is ignored")
+		case !c.reported[at]:
+			c.warn(at, suggestField(name, of), "unknown field in all supported Kubernetes versions, so it is ignored")
 		}
 	}
 }
 
 // suggestField returns the field whose name differs only in case, or else a list of all fields if there are few, or
 // else "".
-func likeIt(name string, fields map[string]any) string {
+func suggestField(name string, fields map[string]any) string {
 	names := slices.Sorted(maps.Keys(fields))
 	if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) }); i >= 0 {
 		return names[i]
@@ -125,13 +125,13 @@ var scalarTypes = map[string]scalarType{
 	"duration or nanoseconds": {"a duration such as 10s or 5m", func(value any) bool {
 		return isDuration(value) || wholeNumber(math.MinInt64, math.MaxInt64)(value)
 	}},
-	"time": {"a timestamp such as 2026-01-31T12:00:00Z", textThat(func(s string) error {
+	"time": {"a timestamp such as 2026-01-31T12:00:00Z", stringParsedBy(func(s string) error {
 		_, err := time.Parse(time.RFC3339,
 			s)
 		return err
 	})},
 	"quantity": {"a quantity such as 500Mi", func(value any) bool {
-		return isNumber(value) || textThat(func(s string) error {
+		return isNumber(value) || stringParsedBy(func(s string) error {
 			_,
 				err := resource.ParseQuantity(s)
 			return err
@@ -139,7 +139,7 @@ var scalarTypes = map[string]scalarType{
 	}},
 }
 
-var isDuration = textThat(func(s string) error { _, err := time.ParseDuration(s); return err })
+var isDuration = stringParsedBy(func(s string) error { _, err := time.ParseDuration(s); return err })
 
 func isText(value any) bool { _, ok := value.(string); return ok }
 
@@ -165,7 +165,7 @@ func wholeNumber(low, high int64) func(any) bool {
 	}
 }
 
-func textThat(parses func(string) error) func(any) bool {
+func stringParsedBy(parses func(string) error) func(any) bool {
 	return func(value any) bool {
 		s, ok := value.(string)
 		return ok && parses(s) == nil

@@ -23,25 +23,25 @@ type validation struct {
 	fields   []string // field path of each host; hosts in a range share one
 	expanded int      // number of hosts so far, including invalid ones
 	// eventsColocated is true if any host runs members of both etcd clusters.
-	eventsBeside bool
+	eventsColocated bool
 }
 
 // Patterns for names. The Kubernetes ones follow apimachinery's util/validation.
 var (
-	dnsLabel     = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	dnsName      = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`)
-	hostAlias    = form(`^\w[-\w]{0,62}(\.\w[-\w]{0,62})*$`) // a DNS name, or a Host in ~/.ssh/config
-	labelName    = form(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
-	userName     = form(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
-	ownerName    = form(`^[a-z_][a-z0-9_-]{0,31}:[a-z_][a-z0-9_-]{0,31}$`)
-	bastionForm  = form(`^([^@\s]+@)?(\[[0-9a-fA-F:]+\]|[^@:\s\[\]]+)(:[0-9]{1,5})?$`)
-	packageName  = form(`^[a-z0-9][a-z0-9+.-]+$`) // Debian Policy 5.6.1
-	moduleName   = form(`^[A-Za-z0-9_-]+$`)
-	sysctlName   = form(`^[a-z0-9_-]+([./][A-Za-z0-9_:*-]+)+$`)
-	octalMode    = form(`^0?[0-7]{3,4}$`)
-	journalBytes = form(`^[1-9][0-9]*[KMGT]$`)
-	registryHost = form(`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$`)
-	envName      = form(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	dnsLabel     = lazyRegexp(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	dnsName      = lazyRegexp(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`)
+	hostAlias    = lazyRegexp(`^\w[-\w]{0,62}(\.\w[-\w]{0,62})*$`) // a DNS name, or a Host in ~/.ssh/config
+	labelName    = lazyRegexp(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
+	userName     = lazyRegexp(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
+	ownerName    = lazyRegexp(`^[a-z_][a-z0-9_-]{0,31}:[a-z_][a-z0-9_-]{0,31}$`)
+	bastionForm  = lazyRegexp(`^([^@\s]+@)?(\[[0-9a-fA-F:]+\]|[^@:\s\[\]]+)(:[0-9]{1,5})?$`)
+	packageName  = lazyRegexp(`^[a-z0-9][a-z0-9+.-]+$`) // Debian Policy 5.6.1
+	moduleName   = lazyRegexp(`^[A-Za-z0-9_-]+$`)
+	sysctlName   = lazyRegexp(`^[a-z0-9_-]+([./][A-Za-z0-9_:*-]+)+$`)
+	octalMode    = lazyRegexp(`^0?[0-7]{3,4}$`)
+	journalBytes = lazyRegexp(`^[1-9][0-9]*[KMGT]$`)
+	registryHost = lazyRegexp(`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$`)
+	envName      = lazyRegexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
 
 func (v *validation) check(c *Cluster) {
@@ -63,12 +63,12 @@ func (v *validation) check(c *Cluster) {
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
 	v.checkOwnRegistry(c)
-	v.warnOfAPINames(c)
+	v.warnAboutAPINames(c)
 	v.checkControlCharacters()
 }
 
 // isSet reports whether the file sets a value for a field.
-func (v *validation) stated(field string) bool {
+func (v *validation) isSet(field string) bool {
 	_, ok := v.positions[field]
 	return ok && !v.empty[field]
 }
@@ -78,18 +78,18 @@ func (v *validation) stated(field string) bool {
 func (v *validation) wrongOrMissing(field, value, want string) {
 	switch {
 	case value != "":
-		v.say(field, want, "%q is invalid", shown(field, value))
+		v.reject(field, want, "%q is invalid", maskSecret(field, value))
 	case v.positions[field] == (position{}):
-		v.say(field, want, "it is missing")
+		v.reject(field, want, "it is missing")
 	case !slices.ContainsFunc(v.problems, func(p Problem) bool { return p.Field == field }):
-		v.say(field, want, "it is empty")
+		v.reject(field, want, "it is empty")
 	}
 }
 
 // matches records a problem if a non-empty value does not match a pattern.
 func (v *validation) matches(field, value string, like func() *regexp.Regexp, want string) {
 	if value != "" && !like().MatchString(value) {
-		v.say(field, want, "%q is invalid", shown(field, value))
+		v.reject(field, want, "%q is invalid", maskSecret(field, value))
 	}
 }
 
@@ -103,7 +103,7 @@ func oneOf[T ~string](v *validation, field string, value T, all ...T) {
 	for i, a := range all {
 		names[i] = string(a)
 	}
-	v.say(field, oneOfWords(names), "%q is invalid", string(value))
+	v.reject(field, oneOfWords(names), "%q is invalid", string(value))
 }
 
 func oneOfWords(names []string) string {
@@ -114,9 +114,9 @@ func oneOfWords(names []string) string {
 }
 
 func (v *validation) between(field string, n, low, high int) {
-	if v.stated(field) && (n < low || n > high) &&
+	if v.isSet(field) && (n < low || n > high) &&
 		!slices.ContainsFunc(v.problems, func(p Problem) bool { return p.Field == field }) {
-		v.say(field, fmt.Sprintf("%d to %d", low, high), "%d is invalid", n)
+		v.reject(field, fmt.Sprintf("%d to %d", low, high), "%d is invalid", n)
 	}
 }
 
@@ -136,15 +136,15 @@ func (v *validation) checkBastion(field, value string) {
 	for i, b := range all {
 		m := bastionForm().FindStringSubmatch(b)
 		if m == nil {
-			v.say(field, want, "%q is invalid", b)
+			v.reject(field, want, "%q is invalid", b)
 			continue
 		}
 		if port, err := strconv.Atoi(strings.TrimPrefix(m[3], ":")); m[3] != "" &&
 			(err != nil || port < 1 || port > 65535) {
-			v.say(field, want+", with a port from 1 to 65535", "%q is invalid", b)
+			v.reject(field, want+", with a port from 1 to 65535", "%q is invalid", b)
 		}
 		if slices.Contains(all[:i], b) {
-			v.say(field, "each bastion once", "%s is given twice", b)
+			v.reject(field, "each bastion once", "%s is given twice", b)
 		}
 	}
 }
@@ -164,12 +164,12 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.checkTaints(field+".taints", h.Taints)
 		for _, one := range v.expandHost(field, h) {
 			if other, taken := names[one.Name]; taken {
-				v.say(field+".name", "a unique name", "%s is already the name of %s", one.Name, other)
+				v.reject(field+".name", "a unique name", "%s is already the name of %s", one.Name, other)
 			}
 			names[one.Name] = field
 			for at, a := range one.contacts(c.SSH) {
 				if other, taken := addresses[a]; taken && other != one.Name {
-					v.say(field+"."+at, "a unique address", "%s has address %s, which %s also uses", one.Name,
+					v.reject(field+"."+at, "a unique address", "%s has address %s, which %s also uses", one.Name,
 						strings.Fields(a)[0], other)
 				}
 				addresses[a] = one.Name
@@ -211,7 +211,7 @@ func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
 		return
 	}
 	if roles[ControlPlane] == 0 {
-		v.say("hosts", "three for high availability, or one", "no host has the role %s", ControlPlane)
+		v.reject("hosts", "three for high availability, or one", "no host has the role %s", ControlPlane)
 		return
 	}
 	if c.Etcd.External.Wanted() {
@@ -224,9 +224,9 @@ func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
 	members := len(EtcdHosts(v.hosts, expandAll(c.Etcd.Events.Hosts)))
 	switch {
 	case members > 7:
-		v.say("hosts", "1, 3, 5 or 7", "%d hosts have the role %s, and that many members make etcd slow", members, of)
+		v.reject("hosts", "1, 3, 5 or 7", "%d hosts have the role %s, and that many members make etcd slow", members, of)
 	case members%2 == 0:
-		v.say("hosts", "1, 3, 5 or 7",
+		v.reject("hosts", "1, 3, 5 or 7",
 			"%d hosts have the role %s, and an even number of etcd members tolerates no more failures than one member fewer",
 			members, of)
 	}
@@ -237,16 +237,16 @@ func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
 	if !c.ControlPlane.Standalone {
 		return
 	}
-	said := ""
+	reported := ""
 	for i, h := range v.hosts {
-		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != said {
-			said = v.fields[i]
-			v.say(said+".roles", "control-plane without worker, or no controlPlane.standalone",
+		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != reported {
+			reported = v.fields[i]
+			v.reject(reported+".roles", "control-plane without worker, or no controlPlane.standalone",
 				"%s cannot be a worker, because controlPlane.standalone gives it no Node object", h.Name)
 		}
 	}
-	if said == "" && roles[ControlPlane] > 0 && roles[Worker] == 0 {
-		v.say("controlPlane.standalone", "at least one host with the role worker",
+	if reported == "" && roles[ControlPlane] > 0 && roles[Worker] == 0 {
+		v.reject("controlPlane.standalone", "at least one host with the role worker",
 			"the cluster would have no nodes, because standalone control plane hosts have no Node objects")
 	}
 }
@@ -263,7 +263,7 @@ func (v *validation) checkRoles(field string, roles []Role) {
 		}
 		oneOf(v, at, r, Roles...)
 		if slices.Contains(roles[:i], r) {
-			v.say(at, "", "%s is given twice", r)
+			v.reject(at, "", "%s is given twice", r)
 		}
 	}
 }
@@ -282,7 +282,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 	names := v.expandField(field+".name", h.Name, expand, dnsName,
 		"a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]")
 	if v.expanded += len(names); v.expanded > maxRange {
-		v.say(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
+		v.reject(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
 		return nil
 	}
 	list := make([]Host, len(names))
@@ -297,7 +297,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 			return addresses
 		}
 		if len(addresses) != len(names) {
-			v.say(field, fmt.Sprintf("%d, one for each name", len(names)), "%q expands to %d addresses", value,
+			v.reject(field, fmt.Sprintf("%d, one for each name", len(names)), "%q expands to %d addresses", value,
 				len(addresses))
 			return addresses
 		}
@@ -321,9 +321,9 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		ip, err := netip.ParseAddr(all[0])
 		switch {
 		case err != nil:
-			v.say(at, "an IP address", "%q is not an IP address", value)
+			v.reject(at, "an IP address", "%q is not an IP address", value)
 		case families[ip.Is4()]:
-			v.say(at, "one address per IP family", "%q is a second address of the same IP family", value)
+			v.reject(at, "one address per IP family", "%q is a second address of the same IP family", value)
 		default:
 			families[ip.Is4()] = true
 		}
@@ -339,13 +339,13 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 	}
 	list, err := expand(value)
 	if err != nil {
-		v.say(field, want, "%v", err)
+		v.reject(field, want, "%v", err)
 		return nil
 	}
 	for _, one := range list {
 		// Linux allows 64 characters in a hostname, but the Kubernetes label that holds it allows only 63.
 		if len(one) > 63 || !like().MatchString(one) {
-			v.say(field, want, "%q is invalid", one)
+			v.reject(field, want, "%q is invalid", one)
 			return nil
 		}
 	}
@@ -361,7 +361,7 @@ func (v *validation) expandAddressField(field, value string) []string {
 	}
 	list, err := expandAddress(value)
 	if err != nil {
-		v.say(field, want, "%v", err)
+		v.reject(field, want, "%v", err)
 		return nil
 	}
 	for i, one := range list {
@@ -371,7 +371,7 @@ func (v *validation) expandAddressField(field, value string) []string {
 		}
 		// Do not accept an invalid IP address, such as 10.0.0.256, as a DNS name.
 		if len(one) > 253 || !hostAlias().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
-			v.say(field, want, "%q is invalid", one)
+			v.reject(field, want, "%q is invalid", one)
 			return nil
 		}
 	}
@@ -393,7 +393,7 @@ func (v *validation) checkQualified(field, name string) {
 		prefix, short = "", name
 	}
 	if found && (len(prefix) > 253 || !dnsName().MatchString(prefix)) || !labelName().MatchString(short) {
-		v.say(field, "[prefix/]name, where prefix is a DNS name and name has at most 63 letters, digits, -, _ and .",
+		v.reject(field, "[prefix/]name, where prefix is a DNS name and name has at most 63 letters, digits, -, _ and .",
 			"%q is invalid", name)
 	}
 }
@@ -413,7 +413,7 @@ func (v *validation) checkTaints(field string, taints []Taint) {
 		oneOf(v, at+".effect", t.Effect, NoSchedule, PreferNoSchedule, NoExecute)
 		if slices.ContainsFunc(taints[:i],
 			func(o Taint) bool { return o.Key == t.Key && o.Effect == t.Effect && t.Key != "" }) {
-			v.say(at, "", "%s with this effect is given twice", t.Key)
+			v.reject(at, "", "%s with this effect is given twice", t.Key)
 		}
 	}
 }
@@ -422,14 +422,14 @@ func (v *validation) checkTimeSync(t TimeSync) {
 	oneOf(v, "timeSync.mode", t.Mode, "chrony", "leave")
 	for i, s := range t.Servers {
 		if at := fmt.Sprintf("timeSync.servers[%d]", i); !isAddressOrName(s) {
-			v.say(at, "an IP address or a DNS name", "%q is invalid", s)
+			v.reject(at, "an IP address or a DNS name", "%q is invalid", s)
 		} else if strings.Contains(s, "%") {
 			v.warn(at, "an address without a zone",
 				fmt.Sprintf("%q has a zone, and works only on hosts that have an interface of that name", s))
 		}
 	}
 	if t.Mode == "leave" && len(t.Servers)+len(t.ServerHosts) > 0 {
-		v.say("timeSync.mode", "chrony, or no servers", "servers and serverHosts require mode chrony")
+		v.reject("timeSync.mode", "chrony, or no servers", "servers and serverHosts require mode chrony")
 	}
 	known := map[string]bool{}
 	for _, h := range v.hosts {
@@ -439,11 +439,11 @@ func (v *validation) checkTimeSync(t TimeSync) {
 		at := fmt.Sprintf("timeSync.serverHosts[%d]", i)
 		list, err := expand(name)
 		if err != nil {
-			v.say(at, "the name of a host, or a range", "%v", err)
+			v.reject(at, "the name of a host, or a range", "%v", err)
 		}
 		for _, one := range list {
 			if !known[one] {
-				v.say(at, "the name of a host in this file", "there is no host %q", one)
+				v.reject(at, "the name of a host in this file", "there is no host %q", one)
 				break
 			}
 		}
@@ -458,7 +458,7 @@ func isAddressOrName(s string) bool {
 func (v *validation) checkRuntime(r Runtime) {
 	oneOf(v, "runtime.name", r.Name, "containerd", "cri-o", "docker")
 	if r.Root != "" {
-		v.checkOwnDirectory("runtime.root", r.Root, defaultRoot(r.Name))
+		v.checkDedicatedDirectory("runtime.root", r.Root, defaultRoot(r.Name))
 	}
 	v.between("runtime.maxConcurrentDownloads", r.MaxConcurrentDownloads, 1, 100)
 	v.checkProxy(r.Proxy)
@@ -466,14 +466,14 @@ func (v *validation) checkRuntime(r Runtime) {
 
 // checkDedicatedDirectory validates a directory that one program must have to itself. usual is the program's default
 // directory.
-func (v *validation) checkOwnDirectory(field, dir, usual string) {
+func (v *validation) checkDedicatedDirectory(field, dir, usual string) {
 	want := "the absolute path of a dedicated directory, such as /data/" + path.Base(usual)
 	switch {
-	case !isPlace(dir):
-		v.say(field, want, "%q is invalid", dir)
-	case dir != usual && (strings.Count(dir, "/") == 1 || slices.Contains(shared, dir) ||
-		slices.ContainsFunc(systems, func(s string) bool { return strings.HasPrefix(dir, s+"/") })):
-		v.say(field, want, "%s is a system directory or is shared with other programs", dir)
+	case !isCleanAbsPath(dir):
+		v.reject(field, want, "%q is invalid", dir)
+	case dir != usual && (strings.Count(dir, "/") == 1 || slices.Contains(sharedDirectories, dir) ||
+		slices.ContainsFunc(systemDirectories, func(s string) bool { return strings.HasPrefix(dir, s+"/") })):
+		v.reject(field, want, "%s is a system directory or is shared with other programs", dir)
 	}
 }
 
@@ -481,16 +481,16 @@ func (v *validation) checkOwnDirectory(field, dir, usual string) {
 // and a reset deletes them. Nothing under systemDirectories is allowed. Subdirectories of sharedDirectories are
 // allowed. Top-level directories are always refused, because they belong to the system or are mount points.
 var (
-	systems = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin",
+	systemDirectories = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin",
 		"/sys", "/tmp", "/usr", "/var/run", "/var/lock"}
-	shared = []string{"/var/backups", "/var/cache", "/var/lib", "/var/local", "/var/lock", "/var/log", "/var/mail",
+	sharedDirectories = []string{"/var/backups", "/var/cache", "/var/lib", "/var/local", "/var/lock", "/var/log", "/var/mail",
 		"/var/opt", "/var/run", "/var/spool", "/var/tmp", "/var/www",
 		"/var/lib/apt", "/var/lib/containerd", "/var/lib/dbus", "/var/lib/dpkg", "/var/lib/etcd", "/var/lib/kubelet",
 		"/var/lib/kubewright", "/var/lib/rpm", "/var/lib/systemd"}
 )
 
 // isCleanAbsPath reports whether p is a clean absolute path, other than the root, without control characters.
-func isPlace(p string) bool {
+func isCleanAbsPath(p string) bool {
 	return path.IsAbs(p) && path.Clean(p) == p && p != "/" && !strings.ContainsFunc(p, unicode.IsControl)
 }
 
@@ -502,13 +502,13 @@ func (v *validation) checkRegistries(list []Registry) {
 				"a registry host as it appears in image names, such as registry.example:5000")
 		}
 		if slices.ContainsFunc(list[:i], func(o Registry) bool { return o.Host == r.Host && r.Host != "" }) {
-			v.say(at+".host", "", "%s is given twice", r.Host)
+			v.reject(at+".host", "", "%s is given twice", r.Host)
 		}
 		for n, m := range r.Mirrors {
 			u, err := url.Parse(m)
 			if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
 				u.RawQuery != "" || u.Fragment != "" {
-				v.say(fmt.Sprintf("%s.mirrors[%d]", at, n),
+				v.reject(fmt.Sprintf("%s.mirrors[%d]", at, n),
 					"https://host[:port][/path], or http://, without credentials", "%q is invalid",
 					withoutSecrets(m))
 			}
@@ -541,7 +541,7 @@ func (v *validation) checkCredentials(field string, c Credentials) {
 		}
 	}
 	if given != 1 {
-		v.say(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set", given)
+		v.reject(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set", given)
 	}
 	v.matches(field+".passwordEnv", c.PasswordEnv, envName, "the name of an environment variable")
 }
@@ -552,7 +552,7 @@ func (v *validation) checkFiles(list []File) {
 		if f.Source == "" {
 			v.wrongOrMissing(at+".source", "", "a file")
 		}
-		if !isPlace(f.Path) {
+		if !isCleanAbsPath(f.Path) {
 			v.wrongOrMissing(at+".path", f.Path, "an absolute file path")
 		}
 		v.matches(at+".mode", f.Mode, octalMode, `octal permissions in quotes, such as "0644"`)
@@ -562,7 +562,7 @@ func (v *validation) checkFiles(list []File) {
 		}
 		if slices.ContainsFunc(list[:i],
 			func(o File) bool { return o.Path == f.Path && f.Path != "" && overlap(o.Roles, f.Roles) }) {
-			v.say(at+".path", "", "%s is given twice for one host", f.Path)
+			v.reject(at+".path", "", "%s is given twice for one host", f.Path)
 		}
 	}
 }

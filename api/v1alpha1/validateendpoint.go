@@ -16,15 +16,15 @@ func (v *validation) checkEndpoint(c *Cluster) {
 	switch e.Kind {
 	case LocalEndpoint:
 		for _, field := range []string{"address", "port"} {
-			if v.stated("endpoint." + field) {
-				v.say("endpoint."+field, "endpoint.kind: external, or no "+field,
+			if v.isSet("endpoint." + field) {
+				v.reject("endpoint."+field, "endpoint.kind: external, or no "+field,
 					"this field does not apply to kind local, where each worker has its own load balancer")
 			}
 		}
 	case ExternalEndpoint:
 		v.checkEndpointAddress(c)
 		if e.Port != c.APIServer.Port && !e.Local && !v.hasProblem("endpoint.port") && !v.hasProblem("apiServer.port") {
-			v.say("endpoint.port",
+			v.reject("endpoint.port",
 				"the API server port, or endpoint.local: true, which gives workers their own load balancers so "+
 					"that only users connect to this port",
 				"%d differs from the API server port %d, but all nodes use the same name and port for the API", e.Port,
@@ -45,13 +45,13 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 		return // the kind is invalid, which is reported elsewhere
 	}
 	if k := e.Keepalived; k.Role != "" || k.RouterID != 0 || k.Interval != "" || len(k.Priorities) > 0 || k.Preempt ||
-		k.BalancerPort != 0 || k.Statistics.stated() {
-		v.say("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
+		k.BalancerPort != 0 || k.Statistics.isSet() {
+		v.reject("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
 			e.Kind)
 	}
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, LoadBalancer) {
-			v.say(v.fields[i]+".roles", "endpoint.kind: keepalived, or another role",
+			v.reject(v.fields[i]+".roles", "endpoint.kind: keepalived, or another role",
 				"%s has the role %s, which is unused with endpoint kind %s", h.Name,
 				LoadBalancer, e.Kind)
 			return // report only the first host
@@ -63,8 +63,8 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 func (v *validation) checkKeepalived(c *Cluster) {
 	const field = "endpoint.keepalived"
 	k := c.Endpoint.Keepalived
-	if v.stated("endpoint.port") {
-		v.say("endpoint.port", "apiServer.port instead", "the virtual IP always uses the API server port")
+	if v.isSet("endpoint.port") {
+		v.reject("endpoint.port", "apiServer.port instead", "the virtual IP always uses the API server port")
 	}
 	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
 	vrrpHosts := map[string]bool{}
@@ -79,23 +79,23 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	switch {
 	case len(v.hosts) == 0 || v.hasProblem("hosts") || v.hasProblem(field+".role"):
 	case len(vrrpHosts) == 0:
-		v.say(field+".role", "hosts with that role, or the role "+string(ControlPlane), "no host has the role %s",
+		v.reject(field+".role", "hosts with that role, or the role "+string(ControlPlane), "no host has the role %s",
 			k.Role)
 	case others != "":
-		v.say(others, "endpoint.keepalived.role: loadbalancer, or another role",
+		v.reject(others, "endpoint.keepalived.role: loadbalancer, or another role",
 			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
 	}
 	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > 990*time.Millisecond ||
 		t%(10*time.Millisecond) != 0 {
-		v.say(field+".interval", "a multiple of 10ms, from 100ms to 990ms", "%q is invalid", k.Interval)
+		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 990ms", "%q is invalid", k.Interval)
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.Priorities)) {
 		at := join(field+".priorities", name)
 		if p := k.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
-			v.say(at, "1 to 254", "%d is invalid", p)
+			v.reject(at, "1 to 254", "%d is invalid", p)
 		}
 		if !vrrpHosts[name] && !v.hasProblem("hosts") && !v.hasProblem(field+".role") {
-			v.say(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
+			v.reject(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
 		}
 	}
 	v.checkLoadBalancerPorts(c)
@@ -107,16 +107,16 @@ func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	ports := map[int]string{c.APIServer.Port: "API servers", HealthPort: "the load balancer health check"}
 	maps.Copy(ports, takenPorts)
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
-		ports[p.port] = p.who
+		ports[p.port] = p.usedBy
 	}
 	check := func(field string, port int) {
 		if who, taken := ports[port]; taken && !v.hasProblem(field) {
-			v.say(field, "another port", "port %d is used by %s", port, who)
+			v.reject(field, "another port", "port %d is used by %s", port, who)
 		}
 		ports[port] = "load balancers"
 	}
 	check("endpoint.keepalived.balancerPort", k.BalancerPort)
-	if s := k.Statistics; s.stated() {
+	if s := k.Statistics; s.isSet() {
 		const field = "endpoint.keepalived.statistics"
 		if s.Port != 0 {
 			check(field+".port", s.Port)
@@ -128,7 +128,7 @@ func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 }
 
 // isSet reports whether any of the statistics fields is set.
-func (s Statistics) stated() bool {
+func (s Statistics) isSet() bool {
 	c := s.Credentials
 	return s.Port != 0 || c.Username != "" || c.PasswordFile != "" || c.PasswordEnv != "" || len(c.PasswordCommand) > 0
 }
@@ -138,14 +138,14 @@ func (v *validation) checkEndpointName(e Endpoint) {
 	last := e.Name[strings.LastIndex(e.Name, ".")+1:]
 	switch {
 	// the default is derived from another field, which is checked separately
-	case !v.stated(field) && (v.hasProblem("name") || e.ownName() != ""):
+	case !v.isSet(field) && (v.hasProblem("name") || e.loadBalancerName() != ""):
 	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || last == e.Name ||
 		strings.Trim(last, "0123456789") == "":
-		v.say(field, want, "%q is invalid", e.Name)
+		v.reject(field, want, "%q is invalid", e.Name)
 	case slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == e.Name || h.Address == e.Name }):
-		v.say(field, "a unique name", "%s is the name or address of a host", e.Name)
-	case e.ownName() != "" && e.Name != e.ownName():
-		v.say(field, "the same as endpoint.address, an endpoint.address that is an IP address, or endpoint.local: true",
+		v.reject(field, "a unique name", "%s is the name or address of a host", e.Name)
+	case e.loadBalancerName() != "" && e.Name != e.loadBalancerName():
+		v.reject(field, "the same as endpoint.address, an endpoint.address that is an IP address, or endpoint.local: true",
 			"workers resolve %s through /etc/hosts, which needs an IP address, but endpoint.address is the DNS name %s", e.Name,
 			e.Address)
 	}
@@ -168,23 +168,23 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 	if err != nil {
 		if e.Kind == KeepalivedEndpoint || len(e.Address) > 253 || !isAddressOrName(e.Address) ||
 			!strings.Contains(e.Address, ".") {
-			v.say(field, want, "%q is invalid", e.Address)
+			v.reject(field, want, "%q is invalid", e.Address)
 		} else if slices.ContainsFunc(v.hosts,
 			func(h Host) bool { return h.Name == e.Address || h.Address == e.Address }) {
-			v.say(field, "the address of your load balancer", "%s is a single host, not a load balancer for all API servers", e.Address)
+			v.reject(field, "the address of your load balancer", "%s is a single host, not a load balancer for all API servers", e.Address)
 		}
 		return
 	}
 	switch holder := v.hostAt(a); {
 	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.IsLinkLocalUnicast():
-		v.say(field, want+", reachable from other hosts", "%q is invalid", e.Address)
+		v.reject(field, want+", reachable from other hosts", "%q is invalid", e.Address)
 	case holder != "":
-		v.say(field, "an address that no host has", "%s is the address of host %s, not of a load balancer for all API servers", e.Address,
+		v.reject(field, "an address that no host has", "%s is the address of host %s, not of a load balancer for all API servers", e.Address,
 			holder)
 	}
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(a.Unmap()) {
-			v.say(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
+			v.reject(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 				"%s is within %s", e.Address, r)
 		}
 	}

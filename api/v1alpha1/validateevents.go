@@ -10,23 +10,23 @@ func (v *validation) checkEvents(c *Cluster) {
 	const field = "etcd.events"
 	e := c.Etcd.Events
 	if !e.Wanted() {
-		if v.stated(field+".hosts") || e.ClientPort != 0 || e.PeerPort != 0 || e.DataDir != "" {
-			v.say(field, field+".hosts, or remove this section", "no hosts are listed for the events cluster")
+		if v.isSet(field+".hosts") || e.ClientPort != 0 || e.PeerPort != 0 || e.DataDir != "" {
+			v.reject(field, field+".hosts, or remove this section", "no hosts are listed for the events cluster")
 		}
 		return
 	}
 	named := v.checkEventsHosts(field+".hosts", e.Hosts)
-	if v.stated(field + ".dataDir") {
-		v.checkOwnDirectory(field+".dataDir", e.DataDir, "/var/lib/etcd-events")
+	if v.isSet(field + ".dataDir") {
+		v.checkDedicatedDirectory(field+".dataDir", e.DataDir, "/var/lib/etcd-events")
 	}
 	root := c.RuntimeOf(Host{}).Root
 	for _, other := range []struct{ field, dir string }{{"runtime.root", root}, {"etcd.dataDir", c.Etcd.DataDir}} {
 		if (within(e.DataDir, other.dir) || within(other.dir, e.DataDir)) && !v.hasProblem(field+".dataDir") {
-			v.say(field+".dataDir", "a separate directory", "%s overlaps with %s (%s)", e.DataDir,
+			v.reject(field+".dataDir", "a separate directory", "%s overlaps with %s (%s)", e.DataDir,
 				other.field, other.dir)
 		}
 	}
-	v.eventsBeside = slices.ContainsFunc(EtcdHosts(v.hosts, named),
+	v.eventsColocated = slices.ContainsFunc(EtcdHosts(v.hosts, named),
 		func(h Host) bool { return slices.Contains(named, h.Name) })
 }
 
@@ -41,17 +41,17 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		list, err := expand(name)
 		if err != nil {
-			v.say(at, "the name of a host, or a range", "%v", err)
+			v.reject(at, "the name of a host, or a range", "%v", err)
 		}
 		for _, one := range list {
 			h, is := known[one]
 			switch {
 			case !is && !v.hasProblem("hosts"):
-				v.say(at, "the name of a host in this file", "there is no host %q", one)
+				v.reject(at, "the name of a host in this file", "there is no host %q", one)
 			case is && !slices.Contains(h.Roles, ControlPlane) && !slices.Contains(h.Roles, Etcd):
-				v.say(at, "hosts with the role control-plane or etcd", "%s has neither of these roles", one)
+				v.reject(at, "hosts with the role control-plane or etcd", "%s has neither of these roles", one)
 			case slices.Contains(named, one):
-				v.say(at, "", "%s is given twice", one)
+				v.reject(at, "", "%s is given twice", one)
 			}
 			named = append(named, one)
 			if v.hasProblem(at) {
@@ -64,9 +64,9 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 	}
 	switch n := len(named); {
 	case n > 7:
-		v.say(field, "1, 3, 5 or 7", "%d hosts are listed, and that many members make etcd slow", n)
+		v.reject(field, "1, 3, 5 or 7", "%d hosts are listed, and that many members make etcd slow", n)
 	case n%2 == 0:
-		v.say(field, "1, 3, 5 or 7",
+		v.reject(field, "1, 3, 5 or 7",
 			"%d hosts are listed, and an even number of etcd members tolerates no more failures than one member fewer", n)
 	}
 	return named

@@ -14,8 +14,8 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 	const field = "etcd.external"
 	e := c.Etcd.External
 	if !e.Wanted() {
-		if v.stated(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" {
-			v.say(field, field+".endpoints, or remove this section", "no endpoints are listed for the external etcd")
+		if v.isSet(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" {
+			v.reject(field, field+".endpoints, or remove this section", "no endpoints are listed for the external etcd")
 		}
 		return
 	}
@@ -25,7 +25,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		case !isEndpoint(u):
 			v.wrongOrMissing(at, u, "a client URL such as https://etcd1.example.com:2379")
 		case slices.Contains(e.Endpoints[:i], u):
-			v.say(at, "", "%s is given twice", u)
+			v.reject(at, "", "%s is given twice", u)
 		}
 	}
 	for _, f := range []struct{ name, value, want string }{
@@ -39,23 +39,23 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 	}
 	if p := e.Prefix; p != "" && (!strings.HasPrefix(p, "/") || p == "/" || strings.HasSuffix(p, "/") ||
 		strings.ContainsFunc(p, notInPrefix)) {
-		v.say(field+".prefix", "a path such as /registry", "%q is invalid", p)
+		v.reject(field+".prefix", "a path such as /registry", "%q is invalid", p)
 	}
 	for i, h := range v.hosts {
 		if at := v.fields[i] + ".roles"; slices.Contains(h.Roles, Etcd) && !v.hasProblem(at) {
-			v.say(at, "no host with the role etcd, or no etcd.external",
+			v.reject(at, "no host with the role etcd, or no etcd.external",
 				"%s has the role etcd, but etcd is external", h.Name)
 		}
 	}
 	for _, name := range []string{"quota", "compactionRetention", "compactionMode", "dataDir", "clientPort", "peerPort",
 		"extraArgs"} {
-		if v.stated("etcd." + name) {
-			v.say("etcd."+name, "either this field or etcd.external, not both",
+		if v.isSet("etcd." + name) {
+			v.reject("etcd."+name, "either this field or etcd.external, not both",
 				"this field does not apply to an external etcd")
 		}
 	}
 	if c.Etcd.Events.Wanted() {
-		v.say("etcd.events", "either this section or etcd.external, not both",
+		v.reject("etcd.events", "either this section or etcd.external, not both",
 			"an events cluster cannot be combined with an external etcd, because API servers trust only one CA for all etcd clusters")
 	}
 }

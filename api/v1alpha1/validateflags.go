@@ -7,11 +7,11 @@ import (
 	"unicode"
 )
 
-var flagName = form(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
+var flagName = lazyRegexp(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 
 // managedSetting is a flag or configuration field that users cannot override, because other parts of the cluster depend
 // on it.
-type owned struct {
+type managedSetting struct {
 	name    string // flag or field path; a trailing * matches any suffix
 	instead string // cluster file field to use instead, or ""
 	why     string // reason to show if instead is empty
@@ -27,7 +27,7 @@ const (
 
 // Flags that extraArgs cannot set. The names are those of Kubernetes v1.37 and etcd v3.7.
 var (
-	etcdFlags = []owned{
+	etcdFlags = []managedSetting{
 		{"name", "", identities},
 		{"data-dir", "etcd.dataDir", ""},
 		{"wal-dir", "etcd.dataDir", ""},
@@ -59,7 +59,7 @@ var (
 		{"peer-client-cert-auth", "", "any client with access to etcd has full control of the cluster"},
 		{"peer-auto-tls", "", certificates},
 	}
-	apiServerFlags = []owned{
+	apiServerFlags = []managedSetting{
 		{"advertise-address", "hosts[].internalAddresses", ""},
 		{"secure-port", "apiServer.port", ""},
 		{"etcd-servers", "etcd.external.endpoints", ""},
@@ -92,7 +92,7 @@ var (
 		{"anonymous-auth", "", "anonymous access is limited to health endpoints and the discovery data that hosts need to join"},
 		{"oidc-*", "apiServer.extraArgs.authentication-config", ""},
 	}
-	controllerManagerFlags = append([]owned{
+	controllerManagerFlags = append([]managedSetting{
 		{"cluster-cidr", "network.podRanges", ""},
 		{"service-cluster-ip-range", "network.serviceRanges", ""},
 		{"node-cidr-mask-size", "network.nodeMask", ""},
@@ -109,7 +109,7 @@ var (
 		{"cloud-provider", "cloudProvider", ""},
 	}, managerFlags...)
 	// managerFlags apply to both the scheduler and the controller manager.
-	managerFlags = []owned{
+	managerFlags = []managedSetting{
 		{"kubeconfig", "", credentials},
 		{"authentication-kubeconfig", "", credentials},
 		{"authorization-kubeconfig", "", credentials},
@@ -122,7 +122,7 @@ var (
 
 // Fields that kubelet.config and kubeProxy.config cannot set.
 var (
-	kubeletFields = []owned{
+	kubeletFields = []managedSetting{
 		{"apiVersion", "", "it is kubelet.config.k8s.io/v1beta1"},
 		{"kind", "", "it is KubeletConfiguration"},
 		{"clusterDomain", "network.dnsDomain", ""},
@@ -153,7 +153,7 @@ var (
 		{"healthzPort", "", addresses},
 		{"healthzBindAddress", "", addresses},
 	}
-	kubeProxyFields = []owned{
+	kubeProxyFields = []managedSetting{
 		{"apiVersion", "", "it is kubeproxy.config.k8s.io/v1alpha1"},
 		{"kind", "", "it is KubeProxyConfiguration"},
 		{"mode", "kubeProxy.mode", ""},
@@ -166,47 +166,47 @@ var (
 )
 
 // checkArgs validates the extraArgs of a component.
-func (v *validation) checkArgs(field string, args map[string]string, own []owned) {
+func (v *validation) checkArgs(field string, args map[string]string, own []managedSetting) {
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := join(field, name)
 		if !flagName().MatchString(name) {
-			v.say(at, "a flag name without leading dashes, such as v", "%q is invalid", name)
+			v.reject(at, "a flag name without leading dashes, such as v", "%q is invalid", name)
 		}
 		if strings.ContainsFunc(args[name], unicode.IsControl) {
-			v.say(at, "one line", "the value has control characters")
+			v.reject(at, "one line", "the value has control characters")
 		}
-		v.checkOwned(at, name, own)
+		v.rejectManaged(at, name, own)
 	}
 }
 
 // checkConfig recursively rejects managed fields in a configuration.
-func (v *validation) checkConfig(field, within string, config map[string]any, own []owned) {
+func (v *validation) checkConfig(field, within string, config map[string]any, own []managedSetting) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		at := join(field, name)
-		if v.checkOwned(at, join(within, name), own) {
+		if v.rejectManaged(at, join(within, name), own) {
 			continue
 		}
 		fields, ok := config[name].(map[string]any)
 		switch {
 		case ok:
 			v.checkConfig(at, join(within, name), fields, own)
-		case slices.ContainsFunc(own, func(o owned) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
-			v.say(at, "a map", "the value has the wrong type")
+		case slices.ContainsFunc(own, func(o managedSetting) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
+			v.reject(at, "a map", "the value has the wrong type")
 		}
 	}
 }
 
 // rejectManaged records a problem if name is a managed setting, and reports whether it is.
-func (v *validation) checkOwned(field, name string, own []owned) bool {
+func (v *validation) rejectManaged(field, name string, own []managedSetting) bool {
 	for _, o := range own {
 		prefix, all := strings.CutSuffix(o.name, "*")
 		switch {
 		case o.name != name && !(all && strings.HasPrefix(name, prefix)):
 			continue
 		case o.instead != "":
-			v.say(field, o.instead+" instead", "this setting is managed by Kubewright")
+			v.reject(field, o.instead+" instead", "this setting is managed by Kubewright")
 		default:
-			v.say(field, "", "this setting is managed by Kubewright: %s", o.why)
+			v.reject(field, "", "this setting is managed by Kubewright: %s", o.why)
 		}
 		return true
 	}

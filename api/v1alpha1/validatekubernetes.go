@@ -16,15 +16,15 @@ import (
 )
 
 // maxPodsLimit is the highest accepted kubelet.maxPods. It is far above what the kubelet is tested with.
-const mostPods = 1000
+const maxPodsLimit = 1000
 
 // Patterns for values that are passed to Kubernetes.
 var (
-	versionForm = form(`^v1\.(0|[1-9][0-9]{0,3})\.(0|[1-9][0-9]{0,3})$`)
+	versionForm = lazyRegexp(`^v1\.(0|[1-9][0-9]{0,3})\.(0|[1-9][0-9]{0,3})$`)
 	// Exponents are not allowed, because they can produce arbitrarily large numbers.
-	quantityForm = form(`^([0-9]{1,18}|[0-9]{1,9}\.[0-9]{1,9})(m|k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$`)
-	percentForm  = form(`^(100|[0-9]{1,2}(\.[0-9]{1,6})?)%$`)
-	resourceForm = form(`^(\*\.\*|(\*|[a-z][a-z0-9-]*(/[a-z]+)?)(\.([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?)?)$`)
+	quantityForm = lazyRegexp(`^([0-9]{1,18}|[0-9]{1,9}\.[0-9]{1,9})(m|k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$`)
+	percentForm  = lazyRegexp(`^(100|[0-9]{1,2}(\.[0-9]{1,6})?)%$`)
+	resourceForm = lazyRegexp(`^(\*\.\*|(\*|[a-z][a-z0-9-]*(/[a-z]+)?)(\.([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?)?)$`)
 )
 
 // checkKubernetes validates the Kubernetes settings. Checks that involve several fields use a copy with defaults filled
@@ -77,7 +77,7 @@ func (v *validation) checkNumbers(c *Cluster) {
 	v.between("endpoint.keepalived.routerID", c.Endpoint.Keepalived.RouterID, 1, 255)
 	v.between("endpoint.keepalived.balancerPort", c.Endpoint.Keepalived.BalancerPort, 1024, 65535)
 	v.between("endpoint.keepalived.statistics.port", c.Endpoint.Keepalived.Statistics.Port, 1024, 65535)
-	v.between("kubelet.maxPods", c.Kubelet.MaxPods, 1, mostPods)
+	v.between("kubelet.maxPods", c.Kubelet.MaxPods, 1, maxPodsLimit)
 	v.between("audit.maxAge", c.Audit.MaxAge, 1, 3650)
 	v.between("audit.maxBackup", c.Audit.MaxBackup, 1, 1000)
 	v.between("audit.maxSize", c.Audit.MaxSize, 1, 10000)
@@ -90,7 +90,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	e := c.Etcd
 	if q, ok := v.quantity("etcd.quota", e.Quota, "a size from 128Mi to 16Gi"); ok &&
 		(q.Cmp(resource.MustParse("128Mi")) < 0 || q.Cmp(resource.MustParse("16Gi")) > 0) {
-		v.say("etcd.quota", "128Mi to 16Gi", "%s is invalid", e.Quota)
+		v.reject("etcd.quota", "128Mi to 16Gi", "%s is invalid", e.Quota)
 	}
 	oneOf(v, "etcd.compactionMode", e.CompactionMode, "periodic", "revision")
 	switch e.CompactionMode {
@@ -98,16 +98,16 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.duration("etcd.compactionRetention", e.CompactionRetention, time.Minute, maxValidity)
 	case "revision":
 		if n, err := strconv.ParseUint(e.CompactionRetention, 10, 31); err != nil || n < 1 {
-			v.say("etcd.compactionRetention", "the number of revisions to keep, in quotes", "%q is not a valid number of revisions",
+			v.reject("etcd.compactionRetention", "the number of revisions to keep, in quotes", "%q is not a valid number of revisions",
 				e.CompactionRetention)
 		}
 	}
-	if v.stated("etcd.dataDir") {
-		v.checkOwnDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
+	if v.isSet("etcd.dataDir") {
+		v.checkDedicatedDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
 	}
 	root := c.RuntimeOf(Host{}).Root
 	if within(e.DataDir, root) || within(root, e.DataDir) {
-		v.say("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, root)
+		v.reject("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, root)
 	}
 	v.checkEvents(c)
 	v.checkHostRuntimes(c)
@@ -115,7 +115,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	v.checkEtcdPorts(c, all...)
 	if c.Etcd.Events.Wanted() {
 		var others []etcdPort
-		if v.eventsBeside {
+		if v.eventsColocated {
 			others = all
 		}
 		v.checkEtcdPorts(c, append(eventsPorts(c.Etcd.Events), others...)...)
@@ -125,9 +125,9 @@ func (v *validation) checkEtcd(c *Cluster) {
 
 // etcdPort is a configurable etcd port.
 type etcdPort struct {
-	field string
-	port  int
-	who   string
+	field  string
+	port   int
+	usedBy string
 }
 
 func etcdPorts(e EtcdOptions) []etcdPort {
@@ -153,27 +153,27 @@ func (v *validation) checkEtcdPorts(c *Cluster, all ...etcdPort) {
 		taken[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 	for _, p := range all {
-		if !v.stated(p.field) {
-			taken[p.port] = p.who
+		if !v.isSet(p.field) {
+			taken[p.port] = p.usedBy
 		}
 	}
 	for _, p := range all {
-		if !v.stated(p.field) || v.hasProblem(p.field) {
-			taken[p.port] = p.who
+		if !v.isSet(p.field) || v.hasProblem(p.field) {
+			taken[p.port] = p.usedBy
 			continue
 		}
 		if who, is := taken[p.port]; is {
-			v.say(p.field, "another port", "port %d is used by %s", p.port, who)
-		} else if c.ofServices(p.port) {
-			v.say(p.field, "another port", "port %d is in the NodePort range, 30000 to 32767", p.port)
+			v.reject(p.field, "another port", "port %d is used by %s", p.port, who)
+		} else if c.isNodePort(p.port) {
+			v.reject(p.field, "another port", "port %d is in the NodePort range, 30000 to 32767", p.port)
 		}
-		taken[p.port] = p.who
+		taken[p.port] = p.usedBy
 	}
 }
 
 // isNodePort reports whether a port is in the default NodePort range. It returns false if the user has changed that
 // range.
-func (c *Cluster) ofServices(port int) bool {
+func (c *Cluster) isNodePort(port int) bool {
 	_, others := c.APIServer.ExtraArgs["service-node-port-range"]
 	return !others && port >= 30000 && port <= 32767
 }
@@ -199,7 +199,7 @@ func (v *validation) checkPortsFree(c *Cluster, option string, ports ...int) {
 	}
 	for _, port := range ports {
 		if field, taken := given[port]; taken {
-			v.say(field, "another port", "port %d is used by %s", port, option)
+			v.reject(field, "another port", "port %d is used by %s", port, option)
 		}
 	}
 }
@@ -212,18 +212,18 @@ func (v *validation) checkAPIServer(c *Cluster) {
 		ports[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
-		if !v.stated(p.field) { // otherwise the conflict is reported on that field
-			ports[p.port] = p.who
+		if !v.isSet(p.field) { // otherwise the conflict is reported on that field
+			ports[p.port] = p.usedBy
 		}
 	}
 	switch who, taken := ports[a.Port]; {
 	case taken:
-		v.say(field, "another port, such as 6443", "port %d is used by %s", a.Port, who)
+		v.reject(field, "another port, such as 6443", "port %d is used by %s", a.Port, who)
 	case a.Port == MetricsPort && c.ControlPlane.Standalone && !c.Addons.MetricsServer.Disabled:
-		v.say(field, "another port, such as 6443", "port %d is used by metrics-server when controlPlane.standalone is set",
+		v.reject(field, "another port, such as 6443", "port %d is used by metrics-server when controlPlane.standalone is set",
 			a.Port)
-	case c.ofServices(a.Port):
-		v.say(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
+	case c.isNodePort(a.Port):
+		v.reject(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
 	}
 	for i, s := range a.ExtraSANs {
 		at, want := fmt.Sprintf("apiServer.extraSANs[%d]", i),
@@ -234,7 +234,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 		case s == "":
 			v.wrongOrMissing(at, s, want)
 		case len(s) > 253 || !isAddressOrName(name) || wildcard && err == nil || strings.Contains(s, "%"):
-			v.say(at, want, "%q is invalid", s)
+			v.reject(at, want, "%q is invalid", s)
 		}
 	}
 	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, apiServerFlags)
@@ -250,7 +250,7 @@ func (v *validation) checkIssuers(args map[string]string) {
 		for issuer := range strings.SplitSeq(list, ",") {
 			issuer = strings.TrimSpace(issuer)
 			if _, err := url.Parse(issuer); err != nil || issuer == "" {
-				v.say("apiServer.extraArgs."+flag, "a URL such as https://tokens.example.com, or a comma-separated "+
+				v.reject("apiServer.extraArgs."+flag, "a URL such as https://tokens.example.com, or a comma-separated "+
 					"list whose first entry is used for new tokens", "%q is invalid", issuer)
 			}
 		}
@@ -264,7 +264,7 @@ func (v *validation) checkPlugins(args map[string]string) {
 	on := strings.Split(args["enable-admission-plugins"], ",")
 	for plugin := range strings.SplitSeq(args[flag], ",") {
 		if plugin != "" && slices.Contains(on, plugin) {
-			v.say("apiServer.extraArgs."+flag, "the plugin in only one of the two lists", "%s is also in enable-admission-plugins", plugin)
+			v.reject("apiServer.extraArgs."+flag, "the plugin in only one of the two lists", "%s is also in enable-admission-plugins", plugin)
 		}
 	}
 }
@@ -289,7 +289,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 		oneOf(v, at, signal, evictionSignals...)
 		if value := k.EvictionHard[signal]; !percentForm().MatchString(value) {
 			if q, ok := v.quantity(at, value, "a quantity or a percentage, such as 500Mi or 10%"); ok && q.Sign() <= 0 {
-				v.say(at, "more than 0, or 0% for no threshold", "%q is not a valid threshold", value)
+				v.reject(at, "more than 0, or 0% for no threshold", "%q is not a valid threshold", value)
 			}
 		}
 	}
@@ -321,11 +321,11 @@ func (v *validation) checkEnforced(k Kubelet) {
 		case entry == "":
 			v.wrongOrMissing(at, entry, "pods, kube-reserved or system-reserved")
 		case seen[name]:
-			v.say(at, "", "%s is given twice", name)
+			v.reject(at, "", "%s is given twice", name)
 		case name == "kube-reserved" && len(k.KubeReserved) == 0:
-			v.say(at, "reservations in kubelet.kubeReserved", "nothing is reserved")
+			v.reject(at, "reservations in kubelet.kubeReserved", "nothing is reserved")
 		case name == "system-reserved" && len(k.SystemReserved) == 0:
-			v.say(at, "reservations in kubelet.systemReserved", "nothing is reserved")
+			v.reject(at, "reservations in kubelet.systemReserved", "nothing is reserved")
 		}
 		seen[name] = true
 	}
@@ -335,7 +335,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 	}
 	for _, field := range conflicts {
 		if _, set := k.Config[field]; set {
-			v.say(join("kubelet.config", field), "only one of them", "it conflicts with kubelet.enforceNodeAllocatable")
+			v.reject(join("kubelet.config", field), "only one of them", "it conflicts with kubelet.enforceNodeAllocatable")
 		}
 	}
 }
@@ -344,7 +344,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 // kubelet).
 func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 	if len(list) > 3 {
-		v.say("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(list))
+		v.reject("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(list))
 	}
 	for i, s := range list {
 		at, want := fmt.Sprintf("kubelet.clusterDNS[%d]", i),
@@ -355,10 +355,10 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 			v.wrongOrMissing(at, s, want)
 			continue
 		case err != nil || a.Zone() != "":
-			v.say(at, want, "%q is not an IP address", s)
+			v.reject(at, want, "%q is not an IP address", s)
 			continue
 		case slices.Contains(list[:i], s):
-			v.say(at, "", "%s is given twice", s)
+			v.reject(at, "", "%s is given twice", s)
 		}
 		if a.IsLinkLocalUnicast() {
 			continue
@@ -371,11 +371,11 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 			}
 			inside = true
 			if first := p.Masked().Addr(); a == first || a == first.Next() {
-				v.say(at, "another address, such as the tenth in the Service CIDR", "%s is the network address or the API's Service IP", a)
+				v.reject(at, "another address, such as the tenth in the Service CIDR", "%s is the network address or the API's Service IP", a)
 			}
 		}
 		if !inside {
-			v.say(at, want, "%s is outside the Service CIDRs", a)
+			v.reject(at, want, "%s is outside the Service CIDRs", a)
 		}
 	}
 }
@@ -391,15 +391,15 @@ func (v *validation) checkCertificates(c Certificates) {
 	validity, ok1 := v.duration("certificates.validity", c.Validity, timing.MinCertificateValidity, maxValidity)
 	caValidity, ok2 := v.duration("certificates.authorityValidity", c.AuthorityValidity, time.Hour, maxValidity)
 	if ok1 && ok2 && validity > caValidity {
-		v.say("certificates.validity", "no longer than certificates.authorityValidity", "%s is longer than %s",
+		v.reject("certificates.validity", "no longer than certificates.authorityValidity", "%s is longer than %s",
 			c.Validity, c.AuthorityValidity)
 	}
 }
 
 func (v *validation) checkEncryption(e Encryption) {
 	oneOf(v, "encryption.provider", e.Provider, Secretbox, AESGCM, AESCBC, "none")
-	if e.Provider == "none" && v.stated("encryption.resources") {
-		v.say("encryption.resources", "another encryption.provider, or no resources", "encryption.provider is none")
+	if e.Provider == "none" && v.isSet("encryption.resources") {
+		v.reject("encryption.resources", "another encryption.provider, or no resources", "encryption.provider is none")
 	}
 	for i, r := range e.Resources {
 		at, want := fmt.Sprintf("encryption.resources[%d]", i),
@@ -409,13 +409,13 @@ func (v *validation) checkEncryption(e Encryption) {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
 		case !resourceForm().MatchString(r) || slices.Contains(neverEncrypted, r):
-			v.say(at, want, "%q is invalid", r)
+			v.reject(at, want, "%q is invalid", r)
 		case group == "events.k8s.io":
-			v.say(at, "events", "events.k8s.io events are stored in the core group")
+			v.reject(at, "events", "events.k8s.io events are stored in the core group")
 		case group == "extensions":
-			v.say(at, "the resource's current group, such as apps", "no resources are stored in the extensions group")
+			v.reject(at, "the resource's current group, such as apps", "no resources are stored in the extensions group")
 		case len(e.Resources) > 1 && r == "*.*":
-			v.say(at, "*.* as the only entry", "*.* already covers all resources")
+			v.reject(at, "*.* as the only entry", "*.* already covers all resources")
 		default:
 			v.checkOverlap(at, name, group, e.Resources[:i])
 		}
@@ -433,10 +433,10 @@ func (v *validation) checkOverlap(at, name, group string, before []string) {
 		switch {
 		case its != group || slices.Contains(neverEncrypted, b):
 		case other == name:
-			v.say(at, "", "%s is given twice", b)
+			v.reject(at, "", "%s is given twice", b)
 			return
 		case other == "*" || name == "*":
-			v.say(at, "either a whole group or individual resources from it", "it overlaps with %s", b)
+			v.reject(at, "either a whole group or individual resources from it", "it overlaps with %s", b)
 			return
 		}
 	}
@@ -445,10 +445,10 @@ func (v *validation) checkOverlap(at, name, group string, before []string) {
 func (v *validation) checkAddons(a Addons) {
 	const dns = "addons.coreDNS"
 	if a.CoreDNS.Corefile != "" && len(a.CoreDNS.Upstream) > 0 {
-		v.say(dns+".upstream", "either corefile or upstream, not both", "a custom Corefile sets its own upstream servers")
+		v.reject(dns+".upstream", "either corefile or upstream, not both", "a custom Corefile sets its own upstream servers")
 	}
 	if len(a.CoreDNS.Upstream) > maxUpstreams {
-		v.say(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(a.CoreDNS.Upstream))
+		v.reject(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(a.CoreDNS.Upstream))
 	}
 	for i, s := range a.CoreDNS.Upstream {
 		ip, err := netip.ParseAddr(s)
@@ -456,9 +456,9 @@ func (v *validation) checkAddons(a Addons) {
 		case s == "":
 			v.wrongOrMissing(at, s, "an IP address")
 		case err != nil || ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast():
-			v.say(at, "an IP address", "%q is invalid", s)
+			v.reject(at, "an IP address", "%q is invalid", s)
 		case ip.IsLoopback():
-			v.say(at, "an address that Pods can reach", "%s is a loopback address, which would refer to the CoreDNS Pod itself", s)
+			v.reject(at, "an address that Pods can reach", "%s is a loopback address, which would refer to the CoreDNS Pod itself", s)
 		}
 	}
 }
@@ -477,23 +477,23 @@ func (v *validation) quantity(field, value, want string) (resource.Quantity, boo
 			return q, true
 		}
 	}
-	v.say(field, want, "%q is invalid", value)
+	v.reject(field, want, "%q is invalid", value)
 	return resource.Quantity{}, false
 }
 
 // duration parses a duration between low and high. On failure, it records a problem and returns false.
 func (v *validation) duration(field, value string, low, high time.Duration) (time.Duration, bool) {
-	want := fmt.Sprintf("a duration from %s to %s", short(low), short(high))
+	want := fmt.Sprintf("a duration from %s to %s", shortDuration(low), shortDuration(high))
 	t, err := time.ParseDuration(value)
 	if err != nil || t < low || t > high {
-		v.say(field, want, "%q is invalid", value)
+		v.reject(field, want, "%q is invalid", value)
 		return 0, false
 	}
 	return t, true
 }
 
 // shortDuration formats a duration in whole hours or minutes, such as "8h".
-func short(d time.Duration) string {
+func shortDuration(d time.Duration) string {
 	if d%time.Hour == 0 {
 		return fmt.Sprintf("%dh", d/time.Hour)
 	}

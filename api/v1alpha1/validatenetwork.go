@@ -20,10 +20,10 @@ const minServiceBits = 4
 
 // reservedPerNode is the number of addresses in a node's Pod CIDR that the host-local CNI plugin does not give to Pods:
 // the network address, the bridge address and the last address.
-const notForPods = 3
+const reservedPerNode = 3
 
 // specialRanges are special-purpose ranges, such as loopback and multicast, that cannot be used for Pods or Services.
-var special = []netip.Prefix{
+var specialRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("169.254.0.0/16"),
 	netip.MustParsePrefix("224.0.0.0/3"),
 	netip.MustParsePrefix("::/96"), netip.MustParsePrefix("::ffff:0:0/96"), netip.MustParsePrefix("fe80::/10"),
@@ -36,13 +36,13 @@ func (v *validation) checkNetwork(c *Cluster) {
 	pods, podsOK := v.checkRanges("network.podRanges", n.PodRanges)
 	services, servicesOK := v.checkRanges("network.serviceRanges", n.ServiceRanges)
 	if podsOK && servicesOK && !slices.Equal(familiesOf(pods), familiesOf(services)) {
-		v.say("network.serviceRanges", "the same IP families in the same order", "the IP families are %s, but those of network.podRanges are %s",
+		v.reject("network.serviceRanges", "the same IP families in the same order", "the IP families are %s, but those of network.podRanges are %s",
 			families(services), families(pods))
 	}
 	for i, p := range pods {
 		for j, s := range services {
 			if p.IsValid() && s.IsValid() && p.Overlaps(s) {
-				v.say(fmt.Sprintf("network.serviceRanges[%d]", j), "CIDRs that do not overlap",
+				v.reject(fmt.Sprintf("network.serviceRanges[%d]", j), "CIDRs that do not overlap",
 					"%s overlaps with network.podRanges[%d] (%s)", s, i, p)
 			}
 		}
@@ -52,10 +52,10 @@ func (v *validation) checkNetwork(c *Cluster) {
 		switch bits := s.Addr().BitLen() - s.Bits(); {
 		case !s.IsValid():
 		case bits > maxServiceBits:
-			v.say(at, fmt.Sprintf("a /%d or smaller", s.Addr().BitLen()-maxServiceBits),
+			v.reject(at, fmt.Sprintf("a /%d or smaller", s.Addr().BitLen()-maxServiceBits),
 				"%s has more than 2^%d addresses", s, maxServiceBits)
 		case bits < minServiceBits:
-			v.say(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
+			v.reject(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
 				"%s is too small for the API's Service IP and the cluster DNS IP (the tenth address)", s)
 		}
 	}
@@ -70,7 +70,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 	}
 	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
 	if len(n.DNSDomain) > 128 {
-		v.say("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
+		v.reject("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
 	}
 	v.checkPlugin(n, slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() }))
 	v.checkCalico(c, pods)
@@ -78,20 +78,20 @@ func (v *validation) checkNetwork(c *Cluster) {
 
 func (v *validation) checkPlugin(n Network, ipv6 bool) {
 	oneOf(v, "network.plugin", n.Plugin, Flannel, Calico, Routed, NoPlugin)
-	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.stated("network.flannel") {
-		v.say("network.flannel", "network.plugin flannel, or remove this section", "network.plugin is %s", n.Plugin)
+	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.isSet("network.flannel") {
+		v.reject("network.flannel", "network.plugin flannel, or remove this section", "network.plugin is %s", n.Plugin)
 	}
 	v.checkRouted(n)
 	oneOf(v, "network.flannel.backend", n.Flannel.Backend, VXLAN, HostGW)
 	if n.Flannel.Backend == HostGW {
 		for _, field := range []string{"network.flannel.port", "network.flannel.directRouting"} {
-			if v.stated(field) {
-				v.say(field, "network.flannel.backend "+VXLAN, "%s does not use VXLAN", HostGW)
+			if v.isSet(field) {
+				v.reject(field, "network.flannel.backend "+VXLAN, "%s does not use VXLAN", HostGW)
 			}
 		}
 	}
 	if ipv6 && n.MTU >= 576 && n.MTU < 1280 {
-		v.say("network.mtu", "1280 to 65535", "%d is less than IPv6 needs (RFC 8200)", n.MTU)
+		v.reject("network.mtu", "1280 to 65535", "%d is less than IPv6 needs (RFC 8200)", n.MTU)
 	}
 }
 
@@ -101,11 +101,11 @@ func (v *validation) checkRouted(n Network) {
 	switch {
 	case n.Plugin != Routed && len(n.Routed.Unmasqueraded) > 0:
 		if !v.hasProblem("network.plugin") {
-			v.say(field, "network.plugin routed, or remove this section", "network.plugin is %s", n.Plugin)
+			v.reject(field, "network.plugin routed, or remove this section", "network.plugin is %s", n.Plugin)
 		}
 		return
 	case len(n.Routed.Unmasqueraded) > 0 && !*n.Masquerade:
-		v.say(field+".unmasqueraded", "network.masquerade: true, or remove this field",
+		v.reject(field+".unmasqueraded", "network.masquerade: true, or remove this field",
 			"network.masquerade is false, so no traffic is masqueraded")
 	}
 	for i, r := range n.Routed.Unmasqueraded {
@@ -116,14 +116,14 @@ func (v *validation) checkRouted(n Network) {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
 		case err != nil:
-			v.say(at, want, "%q is not a CIDR", r)
+			v.reject(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.say(at, p.Masked().String(), "%s has host bits set", r)
+			v.reject(at, p.Masked().String(), "%s has host bits set", r)
 		case !slices.ContainsFunc(n.PodRanges, func(s string) bool {
 			pods, err := netip.ParsePrefix(s)
 			return err != nil || pods.Addr().Is4() == p.Addr().Is4()
 		}):
-			v.say(at, "a CIDR with the same IP family as a Pod CIDR", "%s is %s, but network.podRanges has no CIDR of that family", r,
+			v.reject(at, "a CIDR with the same IP family as a Pod CIDR", "%s is %s, but network.podRanges has no CIDR of that family", r,
 				family(p.Addr()))
 		}
 	}
@@ -141,14 +141,14 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 		case r == "":
 			v.wrongOrMissing(at, r, want)
 		case err != nil:
-			v.say(at, want, "%q is not a CIDR", r)
+			v.reject(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.say(at, p.Masked().String(), "%s has host bits set", r)
-		case slices.ContainsFunc(special, p.Overlaps):
-			v.say(at, want, "%s includes special-purpose addresses, such as loopback or multicast", r)
+			v.reject(at, p.Masked().String(), "%s has host bits set", r)
+		case slices.ContainsFunc(specialRanges, p.Overlaps):
+			v.reject(at, want, "%s includes special-purpose addresses, such as loopback or multicast", r)
 		case slices.ContainsFunc(ranges[:i],
 			func(o netip.Prefix) bool { return o.IsValid() && o.Addr().Is4() == p.Addr().Is4() }):
-			v.say(at, "one CIDR per IP family", "%s is a second %s CIDR", r, family(p.Addr()))
+			v.reject(at, "one CIDR per IP family", "%s is a second %s CIDR", r, family(p.Addr()))
 		default:
 			ranges[i] = p
 		}
@@ -168,16 +168,16 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 		return
 	}
 	at := field
-	if v.stated(maskField) {
+	if v.isSet(maskField) {
 		at = maskField
 	}
 	switch nodes := c.nodes(); {
 	case mask < p.Bits():
-		v.say(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
+		v.reject(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
 			p)
 		return
 	case mask-p.Bits() > maxMaskDifference:
-		v.say(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField, p.Bits()+maxMaskDifference,
+		v.reject(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField, p.Bits()+maxMaskDifference,
 			mask-maxMaskDifference),
 			"the node CIDR mask /%d is more than %d bits longer than the prefix of %s", mask, maxMaskDifference, p)
 	case nodes > 1<<(mask-p.Bits()):
@@ -185,32 +185,32 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 		for nodes > 1<<(mask-need) {
 			need--
 		}
-		v.say(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
+		v.reject(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
 			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
 	}
-	if most := 1<<min(bits-mask, maxMaskDifference) - notForPods; c.Network.Plugin != NoPlugin &&
-		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= mostPods {
-		if v.stated("kubelet.maxPods") {
+	if most := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode; c.Network.Plugin != NoPlugin &&
+		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= maxPodsLimit {
+		if v.isSet("kubelet.maxPods") {
 			at = "kubelet.maxPods"
 		}
-		v.say(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", most, maskField),
+		v.reject(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", most, maskField),
 			"a node's /%d has addresses for %d Pods, but kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
 	}
 }
 
 // checkHostAddresses checks that no host address is inside a Pod or Service CIDR.
 func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
-	said := map[string]bool{} // report a range of hosts only once
+	reported := map[string]bool{} // report a range of hosts only once
 	for i, h := range v.hosts {
 		check := func(field, address string) {
 			a, err := netip.ParseAddr(address)
-			if err != nil || said[field] {
+			if err != nil || reported[field] {
 				return
 			}
 			for _, r := range ranges {
 				if r.IsValid() && r.Contains(a) {
-					said[field] = true
-					v.say(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
+					reported[field] = true
+					v.reject(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 						"address %s of host %s is within %s", a, h.Name, r)
 					return
 				}
@@ -250,10 +250,10 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(has, p.Addr().Is4()) })
 		switch {
 		case missing >= 0:
-			v.say(at, "an address for each IP family in network.podRanges",
+			v.reject(at, "an address for each IP family in network.podRanges",
 				"%s has no %s address, which its Pods need", h.Name, family(pods[missing].Addr()))
 		case has[0] != pods[0].Addr().Is4():
-			v.say(at, "the same order of IP families as in network.podRanges", "the first address of %s is not %s",
+			v.reject(at, "the same order of IP families as in network.podRanges", "the first address of %s is not %s",
 				h.Name, family(pods[0].Addr()))
 		}
 	}

@@ -63,13 +63,13 @@ type OpenBackup struct {
 }
 
 func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
-	var saying sync.Mutex
-	say := func(m BackupReply) error {
-		saying.Lock()
-		defer saying.Unlock()
+	var sendMu sync.Mutex
+	send := func(m BackupReply) error {
+		sendMu.Lock()
+		defer sendMu.Unlock()
 		return s.SendMsg(&m)
 	}
-	h, err := etcdmember.BackupHost(func(text string) { _ = say(BackupReply{Said: text}) })
+	h, err := etcdmember.BackupHost(func(text string) { _ = send(BackupReply{Said: text}) })
 	if err != nil {
 		return explainError(err)
 	}
@@ -95,22 +95,22 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		}
 		info, err := h.Take(ctx, true)
 		if errors.As(err, &backup.UncopiedError{}) {
-			return say(BackupReply{Info: &info, Uncopied: err.Error()})
+			return send(BackupReply{Info: &info, Uncopied: err.Error()})
 		}
 		if err != nil {
 			return explainError(err)
 		}
-		return say(BackupReply{Info: &info})
+		return send(BackupReply{Info: &info})
 	case r.Recover != nil:
 		logAccess()
 		made, err := h.Recover(ctx, r.Place, r.Name, *r.Recover)
-		return errors.Join(say(BackupReply{Made: made}), explainError(err))
+		return errors.Join(send(BackupReply{Made: made}), explainError(err))
 	case r.Compare != "":
 		d, err := h.Compare(ctx, r.Compare, r.Key)
 		if err != nil {
 			return explainError(err)
 		}
-		return say(BackupReply{Difference: &d})
+		return send(BackupReply{Difference: &d})
 	case r.Test:
 		test := func(ctx context.Context) error { return h.Test(ctx, true) }
 		if r.Name != "" {
@@ -118,7 +118,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		}
 		err := test(ctx)
 		if errors.As(err, &backup.BadError{}) {
-			return say(BackupReply{Bad: err.Error()})
+			return send(BackupReply{Bad: err.Error()})
 		}
 		return explainError(err)
 	}
@@ -128,7 +128,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		return explainError(err)
 	}
 	defer past.Close()
-	if err := say(BackupReply{Past: &OpenBackup{past.Server, past.Credentials}}); err != nil {
+	if err := send(BackupReply{Past: &OpenBackup{past.Server, past.Credentials}}); err != nil {
 		return err
 	}
 	return explainError(past.Wait(ctx))
@@ -228,12 +228,12 @@ func (c *Client) OpenBackup(ctx context.Context, place, name string, by Holder, 
 	})
 }
 
-func (c *Client) backup(ctx context.Context, r backupRequest, hear func(BackupReply)) error {
+func (c *Client) backup(ctx context.Context, r backupRequest, handle func(BackupReply)) error {
 	return receive(ctx, c, "Backup", &r, func(s grpc.ClientStream) error {
 		var reply BackupReply
 		err := s.RecvMsg(&reply)
 		if err == nil {
-			hear(reply)
+			handle(reply)
 		}
 		return err
 	})

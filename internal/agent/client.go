@@ -58,13 +58,13 @@ type Client struct {
 	blobs Blobs
 	keys  Keys
 
-	ctx     context.Context // canceled when the session ends
-	stop    context.CancelCauseFunc
-	owned   sync.WaitGroup
-	up      chan sessionUp
-	answers chan sessionDown // replies to lock and unlock requests
-	asking  chan struct{}    // semaphore: one lock request at a time
-	asked   int              // number of lock requests so far
+	ctx        context.Context // canceled when the session ends
+	stop       context.CancelCauseFunc
+	goroutines sync.WaitGroup
+	up         chan sessionUp
+	answers    chan sessionDown // replies to lock and unlock requests
+	asking     chan struct{}    // semaphore: one lock request at a time
+	asked      int              // number of lock requests so far
 }
 
 // writeBuffer is the size of a write to the stream, in bytes: two of the largest packets that golang.org/x/crypto/ssh
@@ -84,7 +84,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // SSH already secures the stream
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 			if used.Swap(true) {
-				return nil, errUsed
+				return nil, errConnClosed
 			}
 			return c.conn, nil
 		}),
@@ -104,12 +104,12 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 		c.Close()
 		return nil, c.explain(err)
 	}
-	c.owned.Go(func() { c.speak(session) })
-	c.owned.Go(func() { c.listen(session) })
-	c.owned.Go(func() {
+	c.goroutines.Go(func() { c.sendLoop(session) })
+	c.goroutines.Go(func() { c.receiveLoop(session) })
+	c.goroutines.Go(func() {
 		select {
 		case <-c.conn.closed:
-			c.stop(errUsed)
+			c.stop(errConnClosed)
 		case <-c.ctx.Done():
 		}
 	})
@@ -117,7 +117,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 }
 
 // sendLoop sends session messages and heartbeats to the agent.
-func (c *Client) speak(session grpc.ClientStream) {
+func (c *Client) sendLoop(session grpc.ClientStream) {
 	tick := time.NewTicker(BeatEvery)
 	defer tick.Stop()
 	say := func(m sessionUp) bool {
@@ -140,7 +140,7 @@ func (c *Client) speak(session grpc.ClientStream) {
 }
 
 // receiveLoop receives the agent's replies and its requests for blobs, certificates and secrets.
-func (c *Client) listen(session grpc.ClientStream) {
+func (c *Client) receiveLoop(session grpc.ClientStream) {
 	for {
 		var m sessionDown
 		if err := session.RecvMsg(&m); err != nil {
@@ -148,11 +148,11 @@ func (c *Client) listen(session grpc.ClientStream) {
 			return
 		}
 		if m.Need != "" {
-			c.owned.Go(func() { c.supply(m.Need, m.Number) })
+			c.goroutines.Go(func() { c.supply(m.Need, m.Number) })
 			continue
 		}
 		if m.Ask != nil {
-			c.owned.Go(func() { c.give(*m.Ask) })
+			c.goroutines.Go(func() { c.give(*m.Ask) })
 			continue
 		}
 		// Discard a reply that no caller waited for. Blocking here would hold up the blob requests behind it.
@@ -202,8 +202,8 @@ func (c *Client) supply(digest string, number int) {
 }
 
 // give answers the agent's request for a certificate or secret. An error comes back as the step's error.
-func (c *Client) give(a ask) {
-	g := given{Number: a.Number}
+func (c *Client) give(a keyRequest) {
+	g := keyReply{Number: a.Number}
 	var err error
 	switch {
 	case c.keys == nil:
@@ -214,7 +214,7 @@ func (c *Client) give(a ask) {
 		g.Content, err = c.keys.Sign(c.ctx, c.host, a.Of, a.Request)
 	}
 	if err != nil {
-		g = given{Number: a.Number, Failed: err.Error()}
+		g = keyReply{Number: a.Number, Failed: err.Error()}
 	}
 	select {
 	case c.up <- sessionUp{Given: &g}:
@@ -230,10 +230,10 @@ func (c *Client) Alive() bool { return c.ctx.Err() == nil }
 
 // Close ends the session and closes the stream.
 func (c *Client) Close() {
-	c.stop(errUsed)
+	c.stop(errConnClosed)
 	_ = c.grpc.Close()
 	_ = c.conn.Close()
-	c.owned.Wait()
+	c.goroutines.Wait()
 }
 
 // explain converts a gRPC error into the error types that callers check for.
@@ -308,7 +308,7 @@ func clockOffset(machine, answered time.Time, took, byClock time.Duration) (offs
 
 // Lock acquires the host's lock. If another run holds it, Lock returns that holder.
 func (c *Client) Lock(ctx context.Context, h Holder) (busy *Holder, err error) {
-	m, err := c.ask(ctx, sessionUp{Lock: &h})
+	m, err := c.request(ctx, sessionUp{Lock: &h})
 	switch {
 	case err != nil:
 		return nil, err
@@ -320,7 +320,7 @@ func (c *Client) Lock(ctx context.Context, h Holder) (busy *Holder, err error) {
 
 // Unlock releases the host's lock.
 func (c *Client) Unlock(ctx context.Context) error {
-	_, err := c.ask(ctx, sessionUp{Unlock: true})
+	_, err := c.request(ctx, sessionUp{Unlock: true})
 	return err
 }
 
@@ -333,7 +333,7 @@ func (c *Client) Finish() {
 	}
 }
 
-func (c *Client) ask(ctx context.Context, m sessionUp) (sessionDown, error) {
+func (c *Client) request(ctx context.Context, m sessionUp) (sessionDown, error) {
 	select {
 	case c.asking <- struct{}{}:
 	case <-ctx.Done():

@@ -75,4 +75,4 @@ func (l *listener) Close() error {
 func (l *listener) Addr() net.Addr { return streamAddr{} }
 
 // errConnClosed reports that the connection has ended. A client has only one, so it cannot reconnect.
-var errUsed = errors.New("the connection to the agent is closed")
+var errConnClosed = errors.New("the connection to the agent is closed")

@@ -38,7 +38,7 @@ func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]b
 
 func refuseIfInUse(env *resource.Env, dataDir string) error {
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
-		manifest, err := resource.ReadIfThere(env, path.Join(staticpod.Dir, name+".yaml"))
+		manifest, err := resource.ReadIfExists(env, path.Join(staticpod.Dir, name+".yaml"))
 		if err != nil {
 			return err
 		}

@@ -35,15 +35,15 @@ const resolver = "systemd-resolved.service"
 
 // Gather collects the facts of the host on which this process runs.
 func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
-	g := gathering{ctx: ctx, env: env}
+	g := gatherer{ctx: ctx, env: env}
 	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
 	f.Identity = g.identity()
 	f.Inventory = g.inventory()
 	boot, err := bootID(env)
-	g.note(err)
+	g.recordError(err)
 	f.BootID = boot
 	f.Hostname, err = env.Kernel.Hostname()
-	g.note(err)
+	g.recordError(err)
 	f.OS = parseOS(g.text("/etc/os-release"))
 	if f.OS.ID == "" {
 		f.OS = parseOS(g.text("/usr/lib/os-release"))
@@ -66,7 +66,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root
 	}
 	f.Mounts = g.mounts(f)
-	f.Ways = g.ways()
+	f.Ways = g.endpointServices()
 	f.Signer = g.signer()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
@@ -79,13 +79,13 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
 	f.Addresses, f.Interfaces, err = addresses()
-	g.note(err)
+	g.recordError(err)
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
-		g.note(err)
+		g.recordError(err)
 	}
 	for _, dir := range append(facts.ProgramDirs(), facts.VolumesDir) {
-		if env.Measure.NoExec(dir) || g.there(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
+		if env.Measure.NoExec(dir) || g.exists(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
 			f.NoExec = append(f.NoExec, dir)
 		}
 	}
@@ -94,45 +94,45 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 }
 
 // gatherer collects the facts of a host, and the errors that occur along the way.
-type gathering struct {
+type gatherer struct {
 	ctx    context.Context
 	env    *resource.Env
 	failed []error
 }
 
-func (g *gathering) note(err error) {
+func (g *gatherer) recordError(err error) {
 	if err != nil {
 		g.failed = append(g.failed, err)
 	}
 }
 
 // text returns a file's content with surrounding white space trimmed, or "" if the file does not exist.
-func (g *gathering) text(path string) string {
+func (g *gatherer) text(path string) string {
 	b, err := (&ownedList{files: g.env.Files}).content(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.note(fmt.Errorf("reading %s: %w", path, err))
+		g.recordError(fmt.Errorf("reading %s: %w", path, err))
 	}
 	return strings.TrimSpace(string(b))
 }
 
-func (g *gathering) there(path string) bool {
+func (g *gatherer) exists(path string) bool {
 	_, err := g.env.Files.Stat(path)
 	return err == nil
 }
 
-func (g *gathering) json(path string, v any) bool {
+func (g *gatherer) json(path string, v any) bool {
 	s := g.text(path)
 	if s == "" {
 		return false
 	}
 	if err := json.Unmarshal([]byte(s), v); err != nil {
-		g.note(fmt.Errorf("cannot parse %s: %w", path, err))
+		g.recordError(fmt.Errorf("cannot parse %s: %w", path, err))
 		return false
 	}
 	return true
 }
 
-func (g *gathering) identity() facts.Identity {
+func (g *gatherer) identity() facts.Identity {
 	var i facts.Identity
 	g.json(files.IdentityPath, &i)
 	i.Machine = machineName(g.text("/etc/machine-id"))
@@ -150,7 +150,7 @@ func machineName(id string) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-func (g *gathering) inventory() *facts.Inventory {
+func (g *gatherer) inventory() *facts.Inventory {
 	var i facts.Inventory
 	if !g.json(InventoryFile, &i) {
 		return nil
@@ -199,11 +199,11 @@ func boundingSet(text string) uint64 {
 
 // cgroup returns the cgroup version: 2 if /sys/fs/cgroup is the unified hierarchy, 1 for the legacy layout, and 0 if
 // there is neither.
-func (g *gathering) cgroup() int {
+func (g *gatherer) cgroup() int {
 	switch {
-	case g.there("/sys/fs/cgroup/cgroup.controllers"):
+	case g.exists("/sys/fs/cgroup/cgroup.controllers"):
 		return 2
-	case g.there("/sys/fs/cgroup/memory"), g.there("/sys/fs/cgroup/systemd"):
+	case g.exists("/sys/fs/cgroup/memory"), g.exists("/sys/fs/cgroup/systemd"):
 		return 1
 	}
 	return 0
@@ -214,12 +214,12 @@ var containers = []string{"openvz", "lxc", "lxc-libvirt", "systemd-nspawn", "doc
 	"pouch", "container-other"}
 
 // systemd fills in the facts that come from systemd, including its version. It does nothing if systemd is not running.
-func (g *gathering) systemd(f *facts.Host) {
-	if !g.there("/run/systemd/system") {
+func (g *gatherer) systemd(f *facts.Host) {
+	if !g.exists("/run/systemd/system") {
 		return
 	}
 	about, err := g.env.Systemd.About(g.ctx)
-	g.note(err)
+	g.recordError(err)
 	f.Virtualization = about.Virtualization
 	f.Container = slices.Contains(containers, about.Virtualization)
 	// Versions look like "252.38-1~deb12u1" or "v255".
@@ -230,7 +230,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	f.Systemd, _ = strconv.Atoi(number)
 	names := slices.Concat(clocks, carriers, []string{resolver, firewalld}, otherFirewalls)
 	found, err := g.env.Systemd.Units(g.ctx, names...)
-	g.note(err)
+	g.recordError(err)
 	units := map[string]resource.UnitState{}
 	for i, u := range found {
 		units[names[i]] = u
@@ -243,7 +243,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	switch {
 	case g.used(firewalld, units):
 		f.Firewall = "firewalld"
-	case g.there("/usr/sbin/ufw") && ufwEnabled(g.text("/etc/ufw/ufw.conf")):
+	case g.exists("/usr/sbin/ufw") && ufwEnabled(g.text("/etc/ufw/ufw.conf")):
 		f.Firewall = "ufw"
 	}
 	for _, unit := range otherFirewalls {
@@ -277,7 +277,7 @@ func active(names []string, units map[string]resource.UnitState) []string {
 
 // used reports whether a unit is active or starts at boot. It saves the extra query if the unit does not exist, which
 // is the common case.
-func (g *gathering) used(name string, units map[string]resource.UnitState) bool {
+func (g *gatherer) used(name string, units map[string]resource.UnitState) bool {
 	switch u := units[name]; {
 	case u.Active == "active":
 		return true
@@ -285,7 +285,7 @@ func (g *gathering) used(name string, units map[string]resource.UnitState) bool 
 		return false
 	}
 	u, err := g.env.Systemd.Unit(g.ctx, name)
-	g.note(err)
+	g.recordError(err)
 	return u.File == "enabled"
 }
 
@@ -302,9 +302,9 @@ var carriers = []string{"kubelet.service", "docker.service", "containerd.service
 	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service",
 	"cri-docker.service", "cri-docker.socket"}
 
-func (g *gathering) listeners() map[string]string {
+func (g *gatherer) listeners() map[string]string {
 	list, err := g.env.Measure.Listeners()
-	g.note(err)
+	g.recordError(err)
 	found := map[string]string{}
 	for _, l := range list {
 		if l.PID != 0 {
@@ -317,7 +317,7 @@ func (g *gathering) listeners() map[string]string {
 // manifests is the directory of static Pod manifests.
 const manifests = "/etc/kubernetes/manifests"
 
-func (g *gathering) selinux() string {
+func (g *gatherer) selinux() string {
 	switch g.text("/sys/fs/selinux/enforce") {
 	case "1":
 		return "enforcing"
@@ -328,7 +328,7 @@ func (g *gathering) selinux() string {
 }
 
 // containerInterfaces lists the name prefixes of interfaces that container networks create.
-var notOwn = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-", "virbr", "kube-", "nodelocal",
+var containerInterfaces = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-", "virbr", "kube-", "nodelocal",
 	"lxc", "cilium"}
 
 // addresses returns the addresses at which other hosts may reach this one, best first, and their interfaces.
@@ -341,16 +341,16 @@ func addresses() ([]netip.Addr, []facts.Interface, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing routes: %w", err)
 	}
-	leaves := map[int]bool{}
+	hasDefaultRoute := map[int]bool{}
 	for _, r := range routes {
 		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-			leaves[r.LinkIndex] = true
+			hasDefaultRoute[r.LinkIndex] = true
 		}
 	}
 	var found []address
 	for _, l := range links {
 		name, index := l.Attrs().Name, l.Attrs().Index
-		if slices.ContainsFunc(notOwn, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if slices.ContainsFunc(containerInterfaces, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			continue
 		}
 		all, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
@@ -361,7 +361,7 @@ func addresses() ([]netip.Addr, []facts.Interface, error) {
 			if ip, ok := netip.AddrFromSlice(a.IP); ok {
 				ones, _ := a.Mask.Size()
 				found = append(found, address{ip: ip.Unmap(), bits: ones, flags: a.Flags, link: index, name: name,
-					mtu: l.Attrs().MTU, leaves: leaves[index]})
+					mtu: l.Attrs().MTU, defaultRoute: hasDefaultRoute[index]})
 			}
 		}
 	}
@@ -380,7 +380,7 @@ func interfaces(found []address) []facts.Interface {
 		}
 		last := &list[len(list)-1]
 		last.Addresses = append(last.Addresses, netip.PrefixFrom(a.ip, a.bits))
-		if a.passing() || a.beside(found) {
+		if a.temporary() || a.looksVirtual(found) {
 			last.Transient = append(last.Transient, a.ip)
 		}
 	}
@@ -403,27 +403,27 @@ func dump[T any](ask func() ([]T, error)) (list []T, err error) {
 
 // address is an IP address of an interface.
 type address struct {
-	ip     netip.Addr
-	bits   int // prefix length
-	flags  int // IFA_F_…
-	link   int // interface index
-	name   string
-	mtu    int  // the interface's MTU in bytes
-	leaves bool // whether the interface has a default route
+	ip           netip.Addr
+	bits         int // prefix length
+	flags        int // IFA_F_…
+	link         int // interface index
+	name         string
+	mtu          int  // the interface's MTU in bytes
+	defaultRoute bool // whether the interface has a default route
 }
 
 // temporary reports whether the address will soon disappear: it is deprecated, or an IPv6 privacy address, which
 // changes daily.
-func (a address) passing() bool {
+func (a address) temporary() bool {
 	// The flag that means temporary for IPv6 means secondary for IPv4.
 	return a.flags&unix.IFA_F_DEPRECATED != 0 || a.ip.Is6() && a.flags&unix.IFA_F_TEMPORARY != 0
 }
 
 // looksVirtual reports whether the address looks like a virtual IP: a /32 or /128 on an interface that also has an
 // address in a real subnet. The second condition matters because some clouds assign only /32 addresses.
-func (a address) beside(all []address) bool {
+func (a address) looksVirtual(all []address) bool {
 	return a.bits == a.ip.BitLen() && slices.ContainsFunc(all, func(b address) bool {
-		return b.link == a.link && b.ip.Is4() == a.ip.Is4() && b.bits < b.ip.BitLen() && b.global() && !b.passing()
+		return b.link == a.link && b.ip.Is4() == a.ip.Is4() && b.bits < b.ip.BitLen() && b.global() && !b.temporary()
 	})
 }
 
@@ -436,9 +436,9 @@ func bestFirst(found []address) []netip.Addr {
 	for _, a := range found {
 		switch {
 		case !a.global():
-		case a.passing() || a.beside(found):
+		case a.temporary() || a.looksVirtual(found):
 			last = append(last, a.ip)
-		case a.leaves:
+		case a.defaultRoute:
 			first = append(first, a.ip)
 		default:
 			others = append(others, a.ip)

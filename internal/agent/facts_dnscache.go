@@ -17,15 +17,15 @@ import (
 )
 
 // dnsCache returns the addresses that the host has configured for the node-local DNS cache.
-func (g *gathering) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) {
+func (g *gatherer) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) {
 	units, err := g.env.Files.List(facts.UnitDir)
 	if !errors.Is(err, fs.ErrNotExist) {
-		g.note(err)
+		g.recordError(err)
 	}
 	for _, unit := range units {
 		name, ours := strings.CutPrefix(unit, facts.DNSCacheAddressUnit)
 		if a, err := netip.ParseAddr(strings.TrimSuffix(name, ".service")); ours && err == nil {
-			list = append(list, facts.DNSCacheAddress{Address: a, InUse: g.podsAsk(a.String(), k)})
+			list = append(list, facts.DNSCacheAddress{Address: a, InUse: g.podsUseServer(a.String(), k)})
 		}
 	}
 	return list
@@ -33,7 +33,7 @@ func (g *gathering) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) 
 
 // podsUseServer reports whether new or running Pods use the given name server. If the container runtime does not
 // answer, it assumes that they do.
-func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
+func (g *gatherer) podsUseServer(server string, k facts.Kubernetes) bool {
 	if slices.Contains(strings.Fields(g.settings("/var/lib/kubelet/config.yaml")), server) {
 		return true
 	}
@@ -42,12 +42,12 @@ func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
 	pods, err := g.env.CRI.Pods(ctx, nil)
 	return err != nil || slices.ContainsFunc(pods, func(p *cri.PodSandbox) bool {
 		return p.GetState() == cri.PodSandboxState_SANDBOX_READY &&
-			slices.Contains(parseResolvConf(g.settings(resolvConfOf(k, p.GetId()))).Servers, server)
+			slices.Contains(parseResolvConf(g.settings(sandboxResolvConf(k, p.GetId()))).Servers, server)
 	})
 }
 
 // sandboxResolvConf returns the path at which the container runtime keeps a sandbox's resolv.conf.
-func resolvConfOf(k facts.Kubernetes, id string) string {
+func sandboxResolvConf(k facts.Kubernetes, id string) string {
 	switch k.Runtime {
 	case "cri-o":
 		return path.Join(crio.RunRoot, "overlay-containers", id, "userdata/resolv.conf")

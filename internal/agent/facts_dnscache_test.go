@@ -30,7 +30,7 @@ func TestDNSCacheInUse(t *testing.T) {
 		if c.runtime != nil {
 			m.SetRuntime(c.runtime)
 		}
-		g := gathering{ctx: t.Context(), env: m.Env(nil)}
+		g := gatherer{ctx: t.Context(), env: m.Env(nil)}
 		for path, text := range map[string]string{
 			facts.UnitDir + "/" + facts.DNSCacheAddressUnit + cache + ".service": "",
 			"/var/lib/kubelet/config.yaml":                                       "clusterDNS:\n- " + c.kubelet,

@@ -13,9 +13,9 @@ import (
 
 // docker determines whether the host has the bundled Docker, an external one or none, given the state of the Docker
 // unit.
-func (g *gathering) docker(unit resource.UnitState) facts.Docker {
+func (g *gatherer) docker(unit resource.UnitState) facts.Docker {
 	switch {
-	case g.there(facts.DockerHome) || g.there(facts.UnitDir+"/"+facts.DockerContainerdUnit):
+	case g.exists(facts.DockerHome) || g.exists(facts.UnitDir+"/"+facts.DockerContainerdUnit):
 		var config struct {
 			Root string `json:"data-root"`
 		}

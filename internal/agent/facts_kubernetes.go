@@ -38,12 +38,12 @@ import (
 )
 
 // kubernetes returns the state of the Kubernetes components on the host.
-func (g *gathering) kubernetes() facts.Kubernetes {
+func (g *gatherer) kubernetes() facts.Kubernetes {
 	k := facts.Kubernetes{CAs: map[string]facts.CA{}, Shared: map[string]string{}, Manifests: map[string]string{},
 		Settings: map[string]string{}}
 	for _, name := range pki.CAs() {
 		if certificate := g.content(credential.PKIDir + "/" + name + ".crt"); certificate != nil {
-			k.CAs[name] = facts.CA{Certificate: string(certificate), Key: g.there(credential.PKIDir + "/" + name +
+			k.CAs[name] = facts.CA{Certificate: string(certificate), Key: g.exists(credential.PKIDir + "/" + name +
 				".key")}
 		}
 	}
@@ -56,30 +56,30 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 				encrypted(k.Settings, content)
 			}
 		case !errors.Is(err, fs.ErrNotExist):
-			g.note(err)
+			g.recordError(err)
 		}
 	}
 	record, err := rotation.Parse(g.content(rotation.RecordPath))
 	if k.Keys = record.State; err != nil {
-		g.note(err)
+		g.recordError(err)
 	}
-	k.External, k.EventsFormed = g.external(), g.there(facts.EventsFormedFile)
-	k.Formed = g.there(facts.ExternalFile) || g.there(facts.FormedFile)
-	k.DefaultIPTables = g.there(facts.DefaultIPTablesFile)
+	k.External, k.EventsFormed = g.external(), g.exists(facts.EventsFormedFile)
+	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
+	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
 	if content := g.content(facts.CalicoFile); content != nil {
 		if err := json.Unmarshal(content, &k.Calico); err != nil {
-			g.note(fmt.Errorf("%s is damaged: %w", facts.CalicoFile, err))
+			g.recordError(fmt.Errorf("%s is damaged: %w", facts.CalicoFile, err))
 		}
 	}
 	if content := g.content(facts.RestoringFile); content != nil {
 		k.Restoring = &facts.Restoring{}
 		if err := json.Unmarshal(content, k.Restoring); err != nil {
-			g.note(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
+			g.recordError(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
 		}
 	}
 	names, err := g.env.Files.List(manifests)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.note(fmt.Errorf("listing %s: %w", manifests, err))
+		g.recordError(fmt.Errorf("listing %s: %w", manifests, err))
 	}
 	port, of := "", map[string]map[string]string{}
 	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
@@ -105,7 +105,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 			port, address = flags["secure-port"], cmp.Or(flags["advertise-address"], address)
 		}
 	}
-	if server := serverOf(g.content("/etc/kubernetes/admin.conf")); server != "" {
+	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
 		k.Settings[facts.Endpoint] = server
 	}
 	k.Runtime = container.InUse(g.content)
@@ -121,7 +121,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	}
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
-	k.Joined = g.there("/etc/kubernetes/kubelet.conf") &&
+	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
@@ -130,7 +130,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 		k.Kubelet = unhealthy == "" && err == nil
 	}
 	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
-	g.note(err)
+	g.recordError(err)
 	if k.Runtime != "" {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 		k.RuntimeDown = unhealthy != "" || err != nil
@@ -143,7 +143,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 
 // kubeletVersion returns the kubelet version recorded on the host. If there is no record, because an older release of
 // Kubewright started the kubelet, it runs the installed binary.
-func (g *gathering) kubeletVersion() string {
+func (g *gatherer) kubeletVersion() string {
 	if content := g.content(facts.KubeletVersionFile); content != nil {
 		return strings.TrimSpace(string(content))
 	}
@@ -167,7 +167,7 @@ func encrypted(settings map[string]string, content []byte) {
 
 // etcd returns the state of the host's member of the named etcd cluster. The flags come from the member's manifest, and
 // are nil if it has none.
-func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
+func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 	e := facts.Etcd{
 		DataDir: flags["data-dir"], ClientURL: flags["advertise-client-urls"],
 		PeerURL:        flags["initial-advertise-peer-urls"],
@@ -175,8 +175,8 @@ func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 	}
 	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
 	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)
-	e.Log = g.holds(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
-	e.Data = e.Log || g.holds(dataDir+"/member")
+	e.Log = g.hasEntries(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
+	e.Data = e.Log || g.hasEntries(dataDir+"/member")
 	e.Restored = string(g.content(dataDir + "/member/" + etcdmember.RestoredMark))
 	if flags != nil {
 		client := ""
@@ -194,7 +194,7 @@ func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 }
 
 // external returns the ID of the external etcd cluster that is recorded on the host, or "".
-func (g *gathering) external() string {
+func (g *gatherer) external() string {
 	content := g.content(facts.ExternalFile)
 	for line := range strings.Lines(string(content)) {
 		if id, is := strings.CutPrefix(line, facts.ExternalCluster); is {
@@ -202,22 +202,22 @@ func (g *gathering) external() string {
 		}
 	}
 	if content != nil {
-		g.note(fmt.Errorf("%s does not contain an etcd cluster ID", facts.ExternalFile))
+		g.recordError(fmt.Errorf("%s does not contain an etcd cluster ID", facts.ExternalFile))
 	}
 	return ""
 }
 
 // hasEntries reports whether a directory exists and is not empty.
-func (g *gathering) holds(dir string) bool {
+func (g *gatherer) hasEntries(dir string) bool {
 	held, err := g.env.Files.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.note(fmt.Errorf("listing %s: %w", dir, err))
+		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
 	}
 	return len(held) > 0
 }
 
 // kubeconfigServer returns the API server URL in a kubeconfig, or "".
-func serverOf(kubeconfig []byte) string {
+func kubeconfigServer(kubeconfig []byte) string {
 	var c struct {
 		Clusters []struct{ Cluster struct{ Server string } }
 	}
@@ -242,10 +242,10 @@ var settings = map[string]map[string]string{
 }
 
 // content returns a file's content, or nil if the file does not exist.
-func (g *gathering) content(file string) []byte {
+func (g *gatherer) content(file string) []byte {
 	b, err := (&ownedList{files: g.env.Files}).content(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.note(fmt.Errorf("reading %s: %w", file, err))
+		g.recordError(fmt.Errorf("reading %s: %w", file, err))
 	}
 	return b
 }
@@ -306,7 +306,7 @@ func validAt(file []byte, now time.Time) bool {
 }
 
 // member queries the status of the local etcd member, at the loopback address among the client URLs from its manifest.
-func (g *gathering) member(e *facts.Etcd, clients, client string) {
+func (g *gatherer) member(e *facts.Etcd, clients, client string) {
 	at := onLoopback(clients)
 	if at == "" {
 		e.Unhealthy = "its manifest has no loopback address in --listen-client-urls"

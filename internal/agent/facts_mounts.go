@@ -11,7 +11,7 @@ import (
 
 // mounts returns the declared mounts, and resolves the directories that the host is known to use. The agent does not
 // have the cluster file, so a directory newly added there is checked by mount.Required instead.
-func (g *gathering) mounts(f facts.Host) facts.Mounts {
+func (g *gatherer) mounts(f facts.Host) facts.Mounts {
 	dirs := []string{facts.VolumesDir, f.Kubernetes.RuntimeRoot, f.Docker.Root, f.Docker.ContainerdRoot}
 	owned := &ownedList{files: g.env.Files}
 	_ = owned.load() // planning reports a damaged list
@@ -29,7 +29,7 @@ func (g *gathering) mounts(f facts.Host) facts.Mounts {
 	}
 	slices.Sort(dirs)
 	all, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
-	g.note(err)
+	g.recordError(err)
 	for dir, log := range logs {
 		for _, path := range all.Paths(log) {
 			if slices.ContainsFunc(all.Paths(dir), func(p string) bool { return facts.Within(path, p) }) {

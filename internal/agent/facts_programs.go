@@ -14,30 +14,30 @@ var caFiles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs
 	"/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem"}
 
 // programs fills in the host's package manager, and which required binaries are missing.
-func (g *gathering) programs(f *facts.Host) {
+func (g *gatherer) programs(f *facts.Host) {
 	switch {
-	case g.there("/usr/bin/apt-get"):
+	case g.exists("/usr/bin/apt-get"):
 		f.Packages = "apt"
-	case g.there("/usr/bin/dnf"):
+	case g.exists("/usr/bin/dnf"):
 		f.Packages = "dnf"
-	case g.there("/usr/bin/zypper"):
+	case g.exists("/usr/bin/zypper"):
 		f.Packages = "zypper"
 	}
-	f.Chrony = g.there("/usr/sbin/chronyd")
+	f.Chrony = g.exists("/usr/sbin/chronyd")
 	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4,
 		facts.HAProxy, facts.Keepalived, facts.IP}, g.hasProgram)
-	if !slices.ContainsFunc(caFiles, g.there) {
+	if !slices.ContainsFunc(caFiles, g.exists) {
 		f.Lacks = append(f.Lacks, facts.CACertificates)
 	}
 	var err error
 	f.Brought, err = ospackage.Brought(g.ctx, g.env)
-	g.note(err)
+	g.recordError(err)
 }
 
-func (g *gathering) hasProgram(name string) bool {
+func (g *gatherer) hasProgram(name string) bool {
 	if path.IsAbs(name) {
-		return g.there(name)
+		return g.exists(name)
 	}
 	return slices.ContainsFunc(strings.Split(facts.SystemPath, ":"),
-		func(dir string) bool { return g.there(path.Join(dir, name)) })
+		func(dir string) bool { return g.exists(path.Join(dir, name)) })
 }

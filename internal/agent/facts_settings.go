@@ -8,7 +8,7 @@ import (
 
 // settings returns the concatenated text of other programs' configuration files; a directory stands for the files in
 // it. It skips unreadable files, which are no reason to fail a host.
-func (g *gathering) settings(paths ...string) string {
+func (g *gatherer) settings(paths ...string) string {
 	var text strings.Builder
 	read := func(path string) {
 		if b, err := (&ownedList{files: g.env.Files}).content(path); err == nil {

@@ -12,7 +12,7 @@ const RenewalFile = resource.Dir + "/renewal.json"
 
 // signer returns the host's settings for signing other hosts' certificates. A damaged file counts as empty, so that
 // apply can replace it.
-func (g *gathering) signer() facts.Signer {
+func (g *gatherer) signer() facts.Signer {
 	var s facts.Signer
 	if json.Unmarshal([]byte(g.text(RenewalFile)), &s) != nil {
 		return facts.Signer{}

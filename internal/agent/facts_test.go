@@ -180,7 +180,7 @@ func TestInterfaces(t *testing.T) {
 func TestBestAddressesComeFirst(t *testing.T) {
 	on := func(link int, leaves bool, prefix string, flags int) address {
 		p := netip.MustParsePrefix(prefix)
-		return address{ip: p.Addr(), bits: p.Bits(), flags: flags, link: link, leaves: leaves}
+		return address{ip: p.Addr(), bits: p.Bits(), flags: flags, link: link, defaultRoute: leaves}
 	}
 	for _, c := range []struct {
 		name  string

@@ -11,11 +11,11 @@ import (
 )
 
 // endpointServices returns which services for the API endpoint the host has: a load balancer and a virtual IP.
-func (g *gathering) ways() facts.Ways {
-	e := facts.Ways{Balancer: g.there(facts.UnitDir + "/" + facts.BalancerUnit),
-		Address: g.there(facts.UnitDir + "/" + facts.AddressUnit)}
+func (g *gatherer) endpointServices() facts.Ways {
+	e := facts.Ways{Balancer: g.exists(facts.UnitDir + "/" + facts.BalancerUnit),
+		Address: g.exists(facts.UnitDir + "/" + facts.AddressUnit)}
 	if e.Balancer {
-		e.Ports = bound(g.text(facts.BalancerConfig))
+		e.Ports = boundPorts(g.text(facts.BalancerConfig))
 	}
 	e.Packaged = slices.ContainsFunc([]string{facts.BalancerUnit, facts.AddressUnit}, func(unit string) bool {
 		text := g.text(facts.UnitDir + "/" + unit)
@@ -25,7 +25,7 @@ func (g *gathering) ways() facts.Ways {
 }
 
 // boundPorts returns, sorted, the ports on which an HAProxy configuration listens at addresses other than loopback.
-func bound(config string) []int {
+func boundPorts(config string) []int {
 	var ports []int
 	for line := range strings.Lines(config) {
 		fields := strings.Fields(line)

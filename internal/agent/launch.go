@@ -93,7 +93,7 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 			_ = v.Close()
 			return nil, v.explain(host, up, err)
 		}
-		if stream, err := v.begins(line); stream != nil || err != nil {
+		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
 			return stream, err
 		}
 		switch {
@@ -112,13 +112,13 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 }
 
 // streamIfMagic returns the stream to the agent if line is the magic line, and nil otherwise.
-func (v *conversation) begins(line string) (*Stream, error) {
+func (v *conversation) streamIfMagic(line string) (*Stream, error) {
 	switch line {
 	case magicLine(v.token):
 		return v.stream(), nil
 	case magicLine(v.token) + "\r":
 		_ = v.Close()
-		return nil, v.fails(Terminal,
+		return nil, v.launchError(Terminal,
 			errors.New("the session runs through a terminal, which corrupts the agent's output"),
 			"Remove whatever allocates the terminal on the host, such as a ForceCommand or an unusual login shell")
 	}
@@ -230,40 +230,40 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	}
 	switch {
 	case errors.Is(err, errLost) && up == uploading:
-		return v.fails(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
+		return v.launchError(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
 			megabytes(v.sending)), "Try again")
 	case errors.Is(err, errLost):
-		return v.fails(NotStarted, err, "Try again")
-	case !errors.Is(err, errEnded) && !errors.Is(err, errSilent) && !errors.Is(err, errTalkative):
+		return v.launchError(NotStarted, err, "Try again")
+	case !errors.Is(err, errEnded) && !errors.Is(err, errNoOutput) && !errors.Is(err, errTooMuchOutput):
 		return err // the context's error
 	}
-	said := v.Stderr()
+	stderr := v.Stderr()
 	if host.uid != 0 {
-		if reason, what, fix := sudoRefusal(said); reason != "" {
-			return v.fails(reason, errors.New(what), fix)
+		if reason, what, fix := sudoRefusal(stderr); reason != "" {
+			return v.launchError(reason, errors.New(what), fix)
 		}
 	}
-	all := v.said()
+	all := v.outputSuffix()
 	full := slices.ContainsFunc([]string{"No space left on device", "Disk quota exceeded", "File too large"},
 		func(s string) bool {
-			return strings.Contains(said, s)
+			return strings.Contains(stderr, s)
 		})
 	switch {
 	case full && up != none && up != uploaded:
-		return v.fails(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
+		return v.launchError(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
 			megabytes(v.o.Binary.Size), all), "Free up disk space on the host")
 	case up == cut:
-		return v.fails(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
+		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
 			"Try again; if it happens again, check the host's disk")
-	case v.prompted && errors.Is(err, errSilent):
-		return v.fails(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s", v.o.Patience, all),
+	case v.prompted && errors.Is(err, errNoOutput):
+		return v.launchError(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s", v.o.Patience, all),
 			"Check whether sudo asks for something else, such as a second factor")
 	}
-	return v.fails(NotStarted, fmt.Errorf("%w%s", v.how(err), all), "")
+	return v.launchError(NotStarted, fmt.Errorf("%w%s", v.describeEnd(err), all), "")
 }
 
 // sudoRefusal recognizes sudo's English error messages, and returns the reason, a description and a fix.
-func sudoRefusal(said string) (reason Reason, what, fix string) {
+func sudoRefusal(stderr string) (reason Reason, what, fix string) {
 	for _, r := range []struct {
 		words, what string
 		reason      Reason
@@ -283,7 +283,7 @@ func sudoRefusal(said string) (reason Reason, what, fix string) {
 			"Provide the user's password on that host"},
 	} {
 		// Without a fixed description, quote sudo's own line.
-		for line := range strings.Lines(said) {
+		for line := range strings.Lines(stderr) {
 			if line = strings.TrimSpace(line); strings.Contains(line, r.words) {
 				if r.what == "" {
 					r.what = strings.TrimPrefix(line, "sudo: ")

@@ -99,7 +99,7 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 		}
 	}()
 	hash := sha256.New()
-	if _, err := io.Copy(io.MultiWriter(to, hash), reading{ctx, from}); err != nil {
+	if _, err := io.Copy(io.MultiWriter(to, hash), contextReader{ctx, from}); err != nil {
 		return "", err
 	}
 	digest = hex.EncodeToString(hash.Sum(nil))
@@ -111,12 +111,12 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 }
 
 // contextReader is a reader that fails once its context is done.
-type reading struct {
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
-func (r reading) Read(b []byte) (int, error) {
+func (r contextReader) Read(b []byte) (int, error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -50,7 +50,7 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	}
 	v.send(fmt.Sprintf("t=%s home=%s digest=%s size=%d need=%d self=%s\n%s", token, o.home, digest, o.Binary.Size,
 		o.Binary.spaceNeeded(), o.self, probeScript))
-	said, stream, err := v.listen(ctx)
+	lines, stream, err := v.listen(ctx)
 	if stream != nil {
 		return probed{}, stream, nil
 	}
@@ -58,14 +58,14 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return probed{}, nil, failed
 	}
-	f, errSaid := parseFacts(said)
+	f, parseErr := parseFacts(lines)
 	switch {
 	case err != nil && f.runs:
 		return f, nil, v.explain(f, none, err)
 	case err != nil:
 		return f, nil, err
-	case errSaid != nil:
-		return f, nil, v.fails(NoShell, fmt.Errorf("probing the host: %w%s", errSaid, v.said()), "")
+	case parseErr != nil:
+		return f, nil, v.launchError(NoShell, fmt.Errorf("probing the host: %w%s", parseErr, v.outputSuffix()), "")
 	}
 	return f, nil, f.check(v)
 }
@@ -73,28 +73,28 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 // listen returns the lines that the probe script reported, or the stream to the agent if the script started one. It
 // waits for the script to exit, because sshd may allow only a few sessions at a time. On error, it also returns the
 // lines so far.
-func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream, err error) {
+func (v *conversation) listen(ctx context.Context) (lines []string, agent *Stream, err error) {
 	complete, runs := false, false
 	for {
 		line, err := v.next(ctx)
 		switch {
 		case err != nil && (ctx.Err() != nil || runs):
-			return said, nil, err
+			return lines, nil, err
 		case err != nil && complete:
-			return said, nil, nil
+			return lines, nil, nil
 		case errors.Is(err, errLost):
-			return said, nil, v.fails(NotStarted, err, "Try again")
+			return lines, nil, v.launchError(NotStarted, err, "Try again")
 		case err != nil:
-			return said, nil, v.fails(NoShell, fmt.Errorf("the login shell did not run a command: %w%s", v.how(err),
-				v.said()),
+			return lines, nil, v.launchError(NoShell, fmt.Errorf("the login shell did not run a command: %w%s", v.describeEnd(err),
+				v.outputSuffix()),
 				"Log in as a user whose shell runs commands (on the host: usermod --shell /bin/bash USER), and "+
 					"check that the shell's startup files neither print endlessly nor wait for input")
 		}
-		if stream, err := v.begins(line); stream != nil || err != nil {
-			return said, stream, err
+		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
+			return lines, stream, err
 		}
 		if fact, ok := strings.CutPrefix(line, v.token+" "); ok {
-			said = append(said, fact)
+			lines = append(lines, fact)
 			complete = complete || fact == "end"
 			runs = runs || fact == "runs"
 		}
@@ -104,12 +104,12 @@ func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream
 // check returns an error if an agent cannot run on the probed host.
 func (f probed) check(v *conversation) error {
 	b := v.o.Binary
-	if got := platformOf(f.system); got != b.Platform {
-		return v.fails(WrongPlatform, fmt.Errorf("the host is %s, but this binary is for %s", f.system, b.Platform),
+	if got := parsePlatform(f.system); got != b.Platform {
+		return v.launchError(WrongPlatform, fmt.Errorf("the host is %s, but this binary is for %s", f.system, b.Platform),
 			"Run the Kubewright binary for the host's platform, from a workstation of that platform")
 	}
 	if f.uid != 0 && !f.sudo {
-		return v.fails(NoSudo, errors.New("the user is not root, and sudo is not installed"),
+		return v.launchError(NoSudo, errors.New("the user is not root, and sudo is not installed"),
 			"Install sudo on the host, or log in as root")
 	}
 	if f.dir != "" {
@@ -134,11 +134,11 @@ func (f probed) check(v *conversation) error {
 	}
 	all := strings.Join(why, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
-		return v.fails(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
+		return v.launchError(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
 			megabytes(b.spaceNeeded()), all),
 			"Free up disk space in one of these directories")
 	}
-	return v.fails(NoExec, fmt.Errorf("no directory allows executing the agent: %s", all),
+	return v.launchError(NoExec, fmt.Errorf("no directory allows executing the agent: %s", all),
 		"Remount one of these directories with the exec option")
 }
 
@@ -146,9 +146,9 @@ func (f probed) check(v *conversation) error {
 var plain = regexp.MustCompile(`^/[-A-Za-z0-9/._+@]*$`)
 
 // parseFacts parses the lines that the probe script reported.
-func parseFacts(said []string) (probed, error) {
+func parseFacts(lines []string) (probed, error) {
 	f := probed{uid: -1}
-	for _, s := range said {
+	for _, s := range lines {
 		what, rest, _ := strings.Cut(s, " ")
 		fields := strings.Fields(rest)
 		switch {
@@ -187,7 +187,7 @@ func parseFacts(said []string) (probed, error) {
 }
 
 // parsePlatform converts the output of uname -sm to a Go platform such as "linux/amd64".
-func platformOf(uname string) string {
+func parsePlatform(uname string) string {
 	system, machine, _ := strings.Cut(uname, " ")
 	goarch, ok := map[string]string{
 		"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64", "ppc64le": "ppc64le",

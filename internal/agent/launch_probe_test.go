@@ -107,7 +107,7 @@ func TestLaunchInPlace(t *testing.T) {
 					}
 				}
 			}
-			h.echoes(Launch(t.Context(), h.c, LaunchOptions{
+			h.checkEcho(Launch(t.Context(), h.c, LaunchOptions{
 				Host: "h", Binary: b, Patience: 2 * time.Second, SudoPassword: h.secret, home: home, self: self,
 			}))
 			if _, err := os.Stat(filepath.Join(h.dir, "asked")); err == nil {
@@ -126,7 +126,7 @@ func TestLaunchInPlace(t *testing.T) {
 func TestPlatforms(t *testing.T) {
 	for uname, want := range map[string]string{"Linux x86_64": "linux/amd64", "Linux aarch64": "linux/arm64",
 		"Darwin arm64": "darwin/arm64", "Linux armv7l": "linux/armv7l", "": "/"} {
-		if got := platformOf(uname); got != want {
+		if got := parsePlatform(uname); got != want {
 			t.Errorf("%s is %s, want %s", uname, got, want)
 		}
 	}

@@ -24,10 +24,10 @@ const (
 
 // The reasons why a command yields no further output.
 var (
-	errEnded     = errors.New("the command ended")
-	errLost      = errors.New("the connection was lost")
-	errSilent    = errors.New("there was no output")
-	errTalkative = errors.New("the host printed too much output")
+	errEnded         = errors.New("the command ended")
+	errLost          = errors.New("the connection was lost")
+	errNoOutput      = errors.New("there was no output")
+	errTooMuchOutput = errors.New("the host printed too much output")
 )
 
 // process is a command running on a host, whose standard output and standard error are both read. Its goroutines exit
@@ -255,7 +255,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 			return string(line), nil
 		}
 		if v.heard+len(v.buffer) > maxNoise {
-			return "", errTalkative
+			return "", errTooMuchOutput
 		}
 		select {
 		case b, ok := <-v.out:
@@ -280,7 +280,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 				}
 			}
 			if idle >= v.o.Patience {
-				return "", errSilent
+				return "", errNoOutput
 			}
 		case <-ctx.Done():
 			return "", ctx.Err()
@@ -297,7 +297,7 @@ func (v *conversation) waitEnd(ctx context.Context) error {
 		}
 		return errEnded
 	case <-time.After(v.o.Patience):
-		return errSilent
+		return errNoOutput
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -317,7 +317,7 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	case !waits:
 		return false, nil
 	case v.prompted:
-		return true, v.fails(WrongPassword, errors.New("sudo rejected the password"),
+		return true, v.launchError(WrongPassword, errors.New("sudo rejected the password"),
 			"Provide the user's password on that host")
 	case v.o.SudoPassword == nil:
 		return true, v.noPassword()
@@ -341,7 +341,7 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 }
 
 func (v *conversation) noPassword() error {
-	return v.fails(NoPassword, errors.New("sudo requires the user's password"),
+	return v.launchError(NoPassword, errors.New("sudo requires the user's password"),
 		"Provide the password, allow the user to run sudo without one (NOPASSWD), or log in as root")
 }
 
@@ -392,23 +392,23 @@ func (v *conversation) taken() {
 // stream returns the rest of the conversation as a Stream.
 func (v *conversation) stream() *Stream { return newStream(v.process, v.buffer) }
 
-func (v *conversation) fails(reason Reason, err error, fix string) error {
+func (v *conversation) launchError(reason Reason, err error, fix string) error {
 	return &LaunchError{Host: v.o.Host, Reason: reason, Err: err, Remedy: fix}
 }
 
 // describeEnd adds the exit code or the timeout to an error from next.
-func (v *conversation) how(err error) error {
+func (v *conversation) describeEnd(err error) error {
 	switch {
 	case errors.Is(err, errEnded):
 		return fmt.Errorf("%w with exit code %d", errEnded, v.code)
-	case errors.Is(err, errSilent):
-		return fmt.Errorf("%w for %s", errSilent, v.o.Patience)
+	case errors.Is(err, errNoOutput):
+		return fmt.Errorf("%w for %s", errNoOutput, v.o.Patience)
 	}
 	return err
 }
 
 // outputSuffix returns the host's output in a form that can be appended to an error message.
-func (v *conversation) said() string {
+func (v *conversation) outputSuffix() string {
 	var s string
 	if errs := v.Stderr(); errs != "" {
 		s += "; stderr: " + errs

@@ -220,8 +220,8 @@ func (h *host) launch(b *Binary, password []byte) (*Stream, error) {
 // secret returns the password that sudoWants accepts.
 func (h *host) secret(context.Context, string) ([]byte, error) { return []byte("secret-1"), nil }
 
-// echoes checks that a stream is connected to agentEchoes, and that closing it ends the agent.
-func (h *host) echoes(s *Stream, err error) {
+// checkEcho checks that a stream is connected to agentEchoes, and that closing it ends the agent.
+func (h *host) checkEcho(s *Stream, err error) {
 	h.t.Helper()
 	if err != nil {
 		h.t.Error(err)
@@ -273,7 +273,7 @@ func TestLaunchThroughOddities(t *testing.T) {
 				h.shell = h.script("shell", each.shell)
 			}
 			password := []byte("secret-1\n")
-			h.echoes(h.launch(h.program(agentEchoes), password))
+			h.checkEcho(h.launch(h.program(agentEchoes), password))
 			if strings.Contains(each.sudo, "read") != (string(password) == strings.Repeat("\x00", len(password))) {
 				t.Errorf("after the launch the password is %q", password)
 			}
@@ -290,10 +290,10 @@ func TestLaunchInParts(t *testing.T) {
 			h.script("sudo", sudoFree)
 			noise := make([]byte, 2*uploadPart) // its hexadecimal form compresses by half
 			_, _ = rand.Read(noise)
-			h.echoes(h.launch(h.program(agentEchoes+"\nexit\n# "+hex.EncodeToString(noise)), nil))
+			h.checkEcho(h.launch(h.program(agentEchoes+"\nexit\n# "+hex.EncodeToString(noise)), nil))
 			whole := strings.Repeat("#", uploadPart-len("#!/bin/sh\n\n")-len(agentEchoes+"\nexit\n"))
 			// Exactly one part when uncompressed.
-			h.echoes(h.launch(h.program(agentEchoes+"\nexit\n"+whole), nil))
+			h.checkEcho(h.launch(h.program(agentEchoes+"\nexit\n"+whole), nil))
 		})
 	}
 }
@@ -306,7 +306,7 @@ func TestLaunchAtOnce(t *testing.T) {
 	b := h.program(agentEchoes)
 	var all sync.WaitGroup
 	for range 8 {
-		all.Go(func() { h.echoes(h.launch(b, []byte("secret-1"))) })
+		all.Go(func() { h.checkEcho(h.launch(b, []byte("secret-1"))) })
 	}
 	all.Wait()
 }

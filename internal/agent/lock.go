@@ -43,7 +43,7 @@ func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 		_ = json.Unmarshal(b, busy)
 		return nil, busy, errors.Join(readErr, f.Close())
 	}
-	if err == nil && !same(f, path) {
+	if err == nil && !sameFile(f, path) {
 		// A reset removed the file after it was opened, so this lock is stale. Try again with the new file.
 		if err := f.Close(); err != nil {
 			return nil, nil, err
@@ -60,7 +60,7 @@ func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 }
 
 // sameFile reports whether path still refers to the open file f.
-func same(f *os.File, path string) bool {
+func sameFile(f *os.File, path string) bool {
 	is, err := f.Stat()
 	there, errThere := os.Stat(path)
 	return err == nil && errThere == nil && os.SameFile(is, there)

@@ -17,10 +17,10 @@ const (
 )
 
 // nameServers returns the name servers in /etc/resolv.conf.
-func (g *gathering) nameServers() []string { return parseResolvConf(g.text(resolvConf)).Servers }
+func (g *gatherer) nameServers() []string { return parseResolvConf(g.text(resolvConf)).Servers }
 
 // dns returns the DNS configuration that Pods would inherit from the host.
-func (g *gathering) dns(resolved bool) facts.DNS {
+func (g *gatherer) dns(resolved bool) facts.DNS {
 	file := resolvConf
 	if resolved {
 		file = facts.ResolvedConf
@@ -36,7 +36,7 @@ func (g *gathering) dns(resolved bool) facts.DNS {
 
 // wildcards returns the domains that have a wildcard record, that is, that resolve a made-up name. If a query fails,
 // the domain keeps its previous status, because a lost packet must not restart the kubelet.
-func (g *gathering) wildcards(domains []string) []string {
+func (g *gatherer) wildcards(domains []string) []string {
 	ctx, cancel := context.WithTimeout(g.ctx, wildcardTime)
 	defer cancel()
 	var list []string
@@ -73,7 +73,7 @@ func parseResolvConf(text string) facts.DNS {
 
 // forwarders returns the upstream servers of NetworkManager, dnsmasq and unbound. Entries for a single domain or a
 // nonstandard port are returned as written, and do not parse as plain addresses.
-func (g *gathering) forwarders() []string {
+func (g *gatherer) forwarders() []string {
 	list := parseResolvConf(g.settings("/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf")).Servers
 	for line := range strings.Lines(g.settings("/etc/dnsmasq.conf", "/etc/dnsmasq.d")) {
 		switch key, value := setting(line, "="); key {

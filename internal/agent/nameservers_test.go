@@ -46,7 +46,7 @@ func TestForwarders(t *testing.T) {
 
 func TestWildcardsOutliveADeadNameServer(t *testing.T) {
 	m := fake.New("m", nil)
-	g := gathering{ctx: t.Context(), env: m.Env(nil)}
+	g := gatherer{ctx: t.Context(), env: m.Env(nil)}
 	was := strings.NewReader(facts.WildcardMark + " old.test\n")
 	if err := g.env.Files.Write(facts.PodsResolvConf, resource.Attributes{}, was); err != nil {
 		t.Fatal(err)

@@ -122,11 +122,11 @@ type sessionUp struct {
 	// Question numbers Lock and Unlock requests, so that a late reply is not mistaken for the reply to a newer request.
 	Question int `json:"question,omitempty"`
 	// Given answers an Ask.
-	Given *given `json:"given,omitempty"`
+	Given *keyReply `json:"given,omitempty"`
 }
 
 // keyRequest is the agent's request for a certificate or a secret, which only the client can provide.
-type ask struct {
+type keyRequest struct {
 	// Number identifies the request, and is repeated in the reply.
 	Number int `json:"number"`
 	// Of is the resource that needs it. The client decides what that resource may receive.
@@ -138,7 +138,7 @@ type ask struct {
 }
 
 // keyReply holds the requested certificate or secret, or the reason why it is unavailable.
-type given struct {
+type keyReply struct {
 	Number  int    `json:"number"`
 	Content []byte `json:"content,omitempty"`
 	Failed  string `json:"failed,omitempty"`
@@ -192,7 +192,7 @@ type sessionDown struct {
 	Need   string `json:"need,omitempty"`
 	Number int    `json:"number,omitempty"`
 	// Ask requests a certificate or a secret.
-	Ask *ask `json:"ask,omitempty"`
+	Ask *keyRequest `json:"ask,omitempty"`
 }
 
 // chunk is a piece of a blob.

@@ -33,12 +33,12 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 		}
 	}
 	for _, id := range ids {
-		if err := a.over(s); err != nil {
+		if err := a.stopReason(s); err != nil {
 			return err
 		}
 		ended := announce(env, s, id)
 		if keep[id] {
-			env.Tell("left in place: it holds etcd data, and the removal of its member is not confirmed")
+			env.ReportProgress("left in place: it holds etcd data, and the removal of its member is not confirmed")
 			err = a.owned.drop(id, nil)
 		} else {
 			err = a.undo(env, id, r.All)

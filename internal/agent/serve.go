@@ -59,7 +59,7 @@ const readBuffer = 64 << 10
 // the work in progress and starts nothing new.
 func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error {
 	// Work in progress outlives the connection, but not ctx.
-	a := &agent{options: o, needs: map[int]*delivery{}, asked: map[int]chan given{}, beat: make(chan struct{}, 1),
+	a := &agent{options: o, needs: map[int]*delivery{}, asked: map[int]chan keyReply{}, beat: make(chan struct{}, 1),
 		owned: &ownedList{files: o.Env.Files}}
 	a.quit, a.quitting = context.WithCancelCause(ctx)
 	defer a.quitting(nil)
@@ -78,10 +78,10 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		env.Kept = a.owned.kept
 		env.Blob = a.blob
 		env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
-			return a.ask(ctx, ask{Of: of, Request: request})
+			return a.requestKey(ctx, keyRequest{Of: of, Request: request})
 		}
 		env.Secret = func(ctx context.Context, of resource.ID, name string) ([]byte, error) {
-			return a.ask(ctx, ask{Of: of, Secret: name})
+			return a.requestKey(ctx, keyRequest{Of: of, Secret: name})
 		}
 		return &env
 	}
@@ -151,7 +151,7 @@ type agent struct {
 	mu      sync.Mutex
 	down    chan sessionDown // messages to the client; nil until the session starts
 	needs   map[int]*delivery
-	asked   map[int]chan given
+	asked   map[int]chan keyReply
 	number  int
 	release func() // releases the lock; nil while it is not held
 	closing bool   // no further call may start work
@@ -271,7 +271,7 @@ func (a *agent) session(s grpc.ServerStream) error {
 		case m.Lock != nil:
 			answer := a.lock(*m.Lock)
 			answer.Answer = m.Question
-			if !a.say(ctx, answer) {
+			if !a.send(ctx, answer) {
 				return nil
 			}
 		case m.Given != nil:
@@ -284,7 +284,7 @@ func (a *agent) session(s grpc.ServerStream) error {
 			}
 		case m.Unlock:
 			a.unlock()
-			if !a.say(ctx, sessionDown{Answer: m.Question, Unlocked: true}) {
+			if !a.send(ctx, sessionDown{Answer: m.Question, Unlocked: true}) {
 				return nil
 			}
 		}
@@ -309,7 +309,7 @@ func (a *agent) lock(h Holder) sessionDown {
 }
 
 // send sends a message to the client, and reports whether it could.
-func (a *agent) say(ctx context.Context, m sessionDown) bool {
+func (a *agent) send(ctx context.Context, m sessionDown) bool {
 	a.mu.Lock()
 	down := a.down
 	a.mu.Unlock()
@@ -343,16 +343,16 @@ func (a *agent) blob(ctx context.Context, digest string) (io.ReadCloser, error) 
 		delete(a.needs, number)
 		a.mu.Unlock()
 	}
-	if !a.say(ctx, sessionDown{Need: digest, Number: number}) {
+	if !a.send(ctx, sessionDown{Need: digest, Number: number}) {
 		done()
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", digest)
 	}
-	return resource.Verified(asked{d, done}, digest), nil
+	return resource.Verified(requestedBlob{d, done}, digest), nil
 }
 
 // requestKey requests a certificate or a secret from the client, and waits for the reply.
-func (a *agent) ask(ctx context.Context, q ask) ([]byte, error) {
-	answer := make(chan given, 1)
+func (a *agent) requestKey(ctx context.Context, q keyRequest) ([]byte, error) {
+	answer := make(chan keyReply, 1)
 	a.mu.Lock()
 	a.number++
 	q.Number = a.number
@@ -367,7 +367,7 @@ func (a *agent) ask(ctx context.Context, q ask) ([]byte, error) {
 	if q.Secret != "" {
 		what = "the secret " + q.Secret
 	}
-	if !a.say(ctx, sessionDown{Ask: &q}) {
+	if !a.send(ctx, sessionDown{Ask: &q}) {
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", what)
 	}
 	select {
@@ -410,12 +410,12 @@ func (a *agent) shared(context.Context, *sharedRequest) (*sharedReply, error) {
 }
 
 // requestedBlob is the reader of a blob that the agent requested.
-type asked struct {
+type requestedBlob struct {
 	*delivery
 	done func()
 }
 
-func (a asked) Close() error {
+func (a requestedBlob) Close() error {
 	a.done()
 	return a.delivery.Close()
 }
@@ -668,7 +668,7 @@ func (a *agent) engageLocked() (done func(), err error) {
 }
 
 // stopReason returns an error if no further resource may start.
-func (a *agent) over(s grpc.ServerStream) error {
+func (a *agent) stopReason(s grpc.ServerStream) error {
 	if a.quit.Err() != nil {
 		return status.Error(codes.Unavailable, context.Cause(a.quit).Error())
 	}
@@ -710,7 +710,7 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 		}
 	}()
 	for _, each := range st.resources {
-		if err := a.over(s); err != nil {
+		if err := a.stopReason(s); err != nil {
 			return err
 		}
 		id := each.ID()
@@ -718,7 +718,7 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 		before, changed, err := a.applyResource(env, each, st.resources, boot)
 		ended()
 		if errors.Is(err, context.Canceled) && a.quit.Err() != nil {
-			return a.over(s) // the agent is shutting down; the client did not cancel
+			return a.stopReason(s) // the agent is shutting down; the client did not cancel
 		}
 		if err != nil {
 			return explainError(fmt.Errorf("%s: %w", id, err))
@@ -794,11 +794,11 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 // announce reports to the client that work on a resource starts, and forwards its progress messages until ended is
 // called.
 func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
-	said := make(chan struct{})
+	forwarded := make(chan struct{})
 	// Progress messages are dropped if necessary, so that a resource never waits for the client.
 	messages := make(chan string, 1)
 	go func() {
-		defer close(said)
+		defer close(forwarded)
 		for m := range messages {
 			_ = s.SendMsg(&Progress{Resource: id, Phase: At, Message: m})
 		}
@@ -813,6 +813,6 @@ func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended fun
 	return func() {
 		env.Progress = nil
 		close(messages)
-		<-said
+		<-forwarded
 	}
 }

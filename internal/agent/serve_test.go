@@ -749,14 +749,14 @@ func (f failing) Open(string) (io.ReadCloser, error) {
 }
 
 // flakyConn is a connection that can break, or drop everything written to it.
-type line struct {
+type flakyConn struct {
 	net.Conn
 	lost atomic.Bool
 	sent atomic.Int64
 	cut  int64 // number of bytes after which it breaks; 0 means never
 }
 
-func (l *line) Write(p []byte) (int, error) {
+func (l *flakyConn) Write(p []byte) (int, error) {
 	if l.lost.Load() {
 		return len(p), nil
 	}
@@ -771,7 +771,7 @@ func (l *line) Write(p []byte) (int, error) {
 func TestCutInTheMiddleOfABlob(t *testing.T) {
 	h := newHost(t)
 	large := h.file("/etc/a", strings.Repeat("0123456789", 100_000))
-	c, ended := h.connect(t, func(n net.Conn) net.Conn { return &line{Conn: n, cut: 300_000} })
+	c, ended := h.connect(t, func(n net.Conn) net.Conn { return &flakyConn{Conn: n, cut: 300_000} })
 	lock(t, c, "run 1")
 	_, _, err := applied(t, c, step(large))
 	if _, lost := errors.AsType[*agent.LostError](err); !lost {
@@ -793,7 +793,7 @@ func TestSilence(t *testing.T) {
 		h := newHost(t)
 		h.DeclareSysctl("a.a", "0", "")
 		h.DeclareSysctl("a.b", "0", "")
-		l := new(line)
+		l := new(flakyConn)
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		lock(t, c, "run 1")
 		time.Sleep(time.Hour) // heartbeats keep an idle session alive
@@ -832,7 +832,7 @@ func TestSilence(t *testing.T) {
 func TestSilentAgentThatDoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
-		l := new(line)
+		l := new(flakyConn)
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		lock(t, c, "run 1")
 		time.Sleep(7 * time.Second) // the last heartbeat was 2 s ago
@@ -850,7 +850,7 @@ func TestSilentAgentThatDoesNothing(t *testing.T) {
 func TestSilenceWhileItWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
-		l := new(line)
+		l := new(flakyConn)
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		lock(t, c, "run 1")
 		start := time.Now()

@@ -247,7 +247,7 @@ func (a *Archive) readFiles() error {
 // not be used before WriteState has succeeded. It can be called once.
 func (a *Archive) WriteState(w io.Writer) error {
 	var check etcd.SnapshotCheck
-	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), reading{a.tar}); err != nil {
+	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), markingReader{a.tar}); err != nil {
 		if r, is := errors.AsType[readError](err); is {
 			return damaged(r.error)
 		}
@@ -278,11 +278,11 @@ func (a *Archive) WriteState(w io.Writer) error {
 }
 
 // markingReader wraps read failures in readError, to distinguish them from write failures during a copy.
-type reading struct{ io.Reader }
+type markingReader struct{ io.Reader }
 
 type readError struct{ error }
 
-func (r reading) Read(b []byte) (int, error) {
+func (r markingReader) Read(b []byte) (int, error) {
 	n, err := r.Reader.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = readError{err}
@@ -305,7 +305,7 @@ func FileKey(r io.Reader, identities ...age.Identity) ([]byte, error) {
 }
 
 // FileDigest returns the digest of a file, in the form "sha256:…".
-func DigestOf(path string) (string, error) {
+func FileDigest(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -328,7 +328,7 @@ func Identities(content []byte) ([]age.Identity, error) {
 }
 
 // parseRecipients parses the age public keys that a backup is encrypted to.
-func recipientsOf(keys []string) ([]age.Recipient, error) {
+func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var list []age.Recipient
 	for _, k := range keys {
 		r, err := age.ParseX25519Recipient(k)

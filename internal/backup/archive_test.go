@@ -15,7 +15,7 @@ import (
 )
 
 // fakeSnapshot returns an etcd snapshot as a member sends it: database pages followed by their checksum.
-func snapshotOf(pages int) []byte {
+func fakeSnapshot(pages int) []byte {
 	b := make([]byte, pages*databasePageSize)
 	r := rand.NewChaCha8([32]byte{byte(pages)})
 	_, _ = r.Read(b)
@@ -66,7 +66,7 @@ func TestArchive(t *testing.T) {
 		Revision: 7}
 	files := []File{{"/etc/kubernetes/pki/ca.key", 0o600, []byte("secret")}, {"/var/lib/kubewright/cluster.yaml", 0o600,
 		[]byte("name: prod\n")}}
-	state := snapshotOf(300)
+	state := fakeSnapshot(300)
 	content := sealed(t, info, files, state, cluster, person)
 	if bytes.Contains(content, []byte("secret")) {
 		t.Error("the backup contains a secret in plain text")
@@ -97,7 +97,7 @@ func TestArchive(t *testing.T) {
 
 func TestArchiveIsRefused(t *testing.T) {
 	key := newKey(t)
-	state := snapshotOf(50)
+	state := fakeSnapshot(50)
 	info := Info{Format: Format, Name: testName, Cluster: "prod"}
 	whole := sealed(t, info, nil, state, key)
 	refused := func(what string, content []byte, k age.Identity, want string) {

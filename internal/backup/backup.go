@@ -77,16 +77,16 @@ type Test struct {
 func (i Info) Good() bool { return i.Test != nil && i.Test.Failed == "" }
 
 // backupName returns the name for a backup of cluster that host takes at the given time.
-func nameOf(cluster, host string, at time.Time) string {
+func backupName(cluster, host string, at time.Time) string {
 	return cluster + "-" + at.UTC().Format("20060102T150405Z") + "-" + host
 }
 
 // namePattern matches the results of backupName.
-var nameForm = regexp.MustCompile(`^\w[\w.-]*-[0-9]{8}T[0-9]{6}Z-\w[\w.-]*$`)
+var namePattern = regexp.MustCompile(`^\w[\w.-]*-[0-9]{8}T[0-9]{6}Z-\w[\w.-]*$`)
 
 // validName reports whether name is a possible name of a backup. Names become paths and object keys, so every name
 // that is read from a store or from an archive must pass this check.
-func validName(name string) bool { return nameForm.MatchString(name) }
+func validName(name string) bool { return namePattern.MatchString(name) }
 
 // Newer orders backups from newest to oldest. It compares etcd revisions first, because they always increase, even
 // across restores, whereas clocks can jump back.

@@ -32,7 +32,7 @@ type Objects struct {
 
 // importantKinds lists the kinds whose objects are shown by name, most important first, with their etcd key prefixes
 // below /registry.
-var missed = []struct{ key, kind string }{
+var importantKinds = []struct{ key, kind string }{
 	{"persistentvolumes", "PersistentVolume"}, {"persistentvolumeclaims", "PersistentVolumeClaim"},
 	{"namespaces", "Namespace"},
 	{"statefulsets", "StatefulSet"}, {"deployments", "Deployment"}, {"daemonsets", "DaemonSet"},
@@ -41,7 +41,7 @@ var missed = []struct{ key, kind string }{
 }
 
 // transientKinds lists the kinds that the cluster creates and deletes on its own. A comparison ignores them.
-var fleeting = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices", "services/endpoints",
+var transientKinds = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices", "services/endpoints",
 	"ranges", "pods", "replicasets", "controllerrevisions", "certificatesigningrequests"}
 
 // registry is the prefix of all etcd keys that the API server writes.
@@ -64,7 +64,7 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 		return Difference{}, err
 	}
 	defer a.Close()
-	past, err := reviveEtcd(ctx, a, h.Directory, func(string, ...any) {})
+	past, err := startPastEtcd(ctx, a, h.Directory, func(string, ...any) {})
 	if err != nil {
 		return Difference{}, err
 	}
@@ -84,25 +84,25 @@ func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Differen
 	defer stopThen()
 	nextNow, stopNow := iter.Pull2(now)
 	defer stopNow()
-	was, err, there := nextThen()
-	is, failed, here := nextNow()
-	for there || here {
+	was, err, moreThen := nextThen()
+	is, failed, moreNow := nextNow()
+	for moreThen || moreNow {
 		if err := errors.Join(err, failed); err != nil {
 			return d, err
 		}
 		switch order := strings.Compare(was.Name, is.Name); {
-		case !here || there && order < 0:
+		case !moreNow || moreThen && order < 0:
 			d.Back.add(was.Name)
-			was, err, there = nextThen()
-		case !there || order > 0:
+			was, err, moreThen = nextThen()
+		case !moreThen || order > 0:
 			d.Lost.add(is.Name)
-			is, failed, here = nextNow()
+			is, failed, moreNow = nextNow()
 		default:
-			if is.Revision > revision && !isFleeting(is.Name) {
+			if is.Revision > revision && !isTransient(is.Name) {
 				d.Changed++
 			}
-			was, err, there = nextThen()
-			is, failed, here = nextNow()
+			was, err, moreThen = nextThen()
+			is, failed, moreNow = nextNow()
 		}
 	}
 	d.Lost.sort()
@@ -110,22 +110,22 @@ func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Differen
 	return d, nil
 }
 
-func isFleeting(key string) bool {
+func isTransient(key string) bool {
 	rest := strings.TrimPrefix(key, registry)
-	return slices.ContainsFunc(fleeting, func(kind string) bool { return strings.HasPrefix(rest, kind+"/") })
+	return slices.ContainsFunc(transientKinds, func(kind string) bool { return strings.HasPrefix(rest, kind+"/") })
 }
 
 // maxNamed limits the length of Objects.Named.
-const mostNamed = 1000
+const maxNamed = 1000
 
 func (o *Objects) add(key string) {
-	if isFleeting(key) {
+	if isTransient(key) {
 		return
 	}
 	o.Count++
 	rest := strings.TrimPrefix(key, registry)
-	for _, m := range missed {
-		if name, is := strings.CutPrefix(rest, m.key+"/"); is && len(o.Named) < mostNamed {
+	for _, m := range importantKinds {
+		if name, is := strings.CutPrefix(rest, m.key+"/"); is && len(o.Named) < maxNamed {
 			o.Named = append(o.Named, m.kind+" "+name)
 		}
 	}
@@ -135,7 +135,7 @@ func (o *Objects) add(key string) {
 func (o *Objects) sort() {
 	rank := func(name string) int {
 		kind, _, _ := strings.Cut(name, " ")
-		return slices.IndexFunc(missed, func(m struct{ key, kind string }) bool { return m.kind == kind })
+		return slices.IndexFunc(importantKinds, func(m struct{ key, kind string }) bool { return m.kind == kind })
 	}
 	slices.SortStableFunc(o.Named, func(a, b string) int { return rank(a) - rank(b) })
 }

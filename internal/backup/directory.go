@@ -17,7 +17,7 @@ import (
 type Directory string
 
 // tempPrefix is the name prefix of files that are still being written.
-const unfinished = ".new-"
+const tempPrefix = ".new-"
 
 func (d Directory) file(name, end string) string { return filepath.Join(string(d), name+end) }
 
@@ -32,11 +32,11 @@ func (d Directory) List(context.Context) ([]Info, error) {
 	}
 	var all []Info
 	for _, e := range entries {
-		name, is := strings.CutSuffix(e.Name(), InfoEnd)
+		name, is := strings.CutSuffix(e.Name(), InfoSuffix)
 		if !is || strings.HasPrefix(name, ".") {
 			continue
 		}
-		content, err := os.ReadFile(d.file(name, InfoEnd))
+		content, err := os.ReadFile(d.file(name, InfoSuffix))
 		if err != nil {
 			return nil, err
 		}
@@ -62,7 +62,7 @@ func (d Directory) create() (*os.File, error) {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, err
 	}
-	left, err := filepath.Glob(filepath.Join(string(d), unfinished+"*"))
+	left, err := filepath.Glob(filepath.Join(string(d), tempPrefix+"*"))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (d Directory) create() (*os.File, error) {
 			return nil, err
 		}
 	}
-	return os.CreateTemp(string(d), unfinished)
+	return os.CreateTemp(string(d), tempPrefix)
 }
 
 // adopt turns a file from create into a finished backup by renaming it and writing its metadata.
@@ -79,12 +79,12 @@ func (d Directory) adopt(ctx context.Context, i Info, f *os.File) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), d.file(i.Name, backupEnd)); err != nil {
+	if err := os.Rename(f.Name(), d.file(i.Name, backupSuffix)); err != nil {
 		return err
 	}
 	err := d.Note(ctx, i)
 	if err != nil {
-		_ = os.Remove(d.file(i.Name, backupEnd)) // without metadata it would never be listed
+		_ = os.Remove(d.file(i.Name, backupSuffix)) // without metadata it would never be listed
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (d Directory) Put(ctx context.Context, i Info, from *os.File) error {
 
 // Open opens the named backup for reading.
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(d.file(name, backupEnd))
+	return os.Open(d.file(name, backupSuffix))
 }
 
 // Note atomically writes the metadata of a backup.
@@ -113,12 +113,12 @@ func (d Directory) Note(_ context.Context, i Info) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(d.file(i.Name, InfoEnd), append(content, '\n'), 0o600)
+	return renameio.WriteFile(d.file(i.Name, InfoSuffix), append(content, '\n'), 0o600)
 }
 
 // Delete removes a backup. It removes the metadata first, so that a partly deleted backup is never listed.
 func (d Directory) Delete(_ context.Context, name string) error {
-	for _, end := range []string{InfoEnd, backupEnd} {
+	for _, end := range []string{InfoSuffix, backupSuffix} {
 		if err := os.Remove(d.file(name, end)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("deleting an old backup: %w", err)
 		}

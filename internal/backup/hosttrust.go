@@ -40,7 +40,7 @@ func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(h.ours(all), func(i Info) bool {
+	return slices.DeleteFunc(h.ownBackups(all), func(i Info) bool {
 		verdict := trust.Verify(i)
 		if verdict == Invalid {
 			h.say("Warning: skipping backup %s, which has no valid signature from this cluster", i.Name)

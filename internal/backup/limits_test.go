@@ -23,7 +23,7 @@ func TestInvalidNamesAreRefused(t *testing.T) {
 		if _, ok := ParseInfo(name, content); ok {
 			t.Errorf("metadata with the name %q is accepted", name)
 		}
-		if _, _, err := read(sealed(t, info, nil, snapshotOf(1), key), key); err == nil ||
+		if _, _, err := read(sealed(t, info, nil, fakeSnapshot(1), key), key); err == nil ||
 			!strings.Contains(err.Error(), "not a valid backup name") {
 			t.Errorf("opening an archive with the name %q: %v", name, err)
 		}
@@ -35,12 +35,12 @@ func TestS3ListsOnlyMetadataThatMatchesItsObject(t *testing.T) {
 		"prod-20261220T150000Z-m1": testName}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if object, ok := strings.CutPrefix(r.URL.Path, "/b/"); ok {
-			_ = json.NewEncoder(w).Encode(Info{Format: Format, Name: objects[strings.TrimSuffix(object, InfoEnd)]})
+			_ = json.NewEncoder(w).Encode(Info{Format: Format, Name: objects[strings.TrimSuffix(object, InfoSuffix)]})
 			return
 		}
 		list := ""
 		for object := range objects {
-			list += "<Contents><Key>" + object + InfoEnd + "</Key></Contents>"
+			list += "<Contents><Key>" + object + InfoSuffix + "</Key></Contents>"
 		}
 		_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", list)
 	}))
@@ -57,7 +57,7 @@ func TestTotalSizeOfFilesIsLimited(t *testing.T) {
 	for n := range maxTotal/maxFile + 1 {
 		files = append(files, File{Path: fmt.Sprint("/file", n), Content: content})
 	}
-	_, _, err := read(sealed(t, Info{Format: Format, Name: testName}, files, snapshotOf(1), key), key)
+	_, _, err := read(sealed(t, Info{Format: Format, Name: testName}, files, fakeSnapshot(1), key), key)
 	if err == nil || !strings.Contains(err.Error(), "exceed 64 MiB in total") {
 		t.Errorf("Open returns %v", err)
 	}

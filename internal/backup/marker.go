@@ -18,11 +18,11 @@ import (
 var marker = kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "kubewright-backup"}
 
 // markerTimeout limits the API request that writes the marker. It is short because a backup works without a marker.
-const markerTime = 5 * time.Second
+const markerTimeout = 5 * time.Second
 
 // writeMarker writes a new marker value and returns it, or returns "" if the API server is unavailable.
-func (s Settings) mark(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, markerTime)
+func (s Settings) writeMarker(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
 	kubeconfig, err := os.ReadFile(s.Kubeconfig)
 	if err != nil {
@@ -46,7 +46,7 @@ func (s Settings) mark(ctx context.Context) string {
 }
 
 // readMarker returns the marker value stored in the cluster.
-func marked(ctx context.Context, c *kube.Client) (string, error) {
+func readMarker(ctx context.Context, c *kube.Client) (string, error) {
 	o, err := c.Get(ctx, marker)
 	if err != nil {
 		return "", err

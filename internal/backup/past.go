@@ -31,24 +31,24 @@ type Past struct {
 	Objects int64
 
 	dir       string
-	mine      *os.File    // dir, locked so that other processes do not remove it
+	dirLock   *os.File    // dir, locked so that other processes do not remove it
 	etcd      *tls.Config // client TLS configuration for etcdURL
 	etcdURL   string
 	etcdFiles credentialFiles
 	processes []*program
-	ended     chan error // receives the exit error of each process
+	exited    chan error // receives the exit error of each process
 	client    *kube.Client
 }
 
 // pastStartTimeout is how long the temporary etcd or API server may take to become ready.
-const pastTime = 3 * time.Minute
+const pastStartTimeout = 3 * time.Minute
 
 // startPast starts a temporary cluster from an archive.
-func revive(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Past, error) {
+func startPast(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Past, error) {
 	if err := errors.Join(a.checkCA(pki.Kubernetes, time.Now()), a.checkServiceAccountKeys()); err != nil {
 		return nil, err
 	}
-	p, err := reviveEtcd(ctx, a, within, say)
+	p, err := startPastEtcd(ctx, a, within, say)
 	if err != nil {
 		return nil, err
 	}
@@ -61,22 +61,22 @@ func revive(ctx context.Context, a *Archive, within string, say func(string, ...
 }
 
 // startPastEtcd starts only the etcd member of a temporary cluster, in a new subdirectory of within.
-func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Past, err error) {
+func startPastEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Past, err error) {
 	if err := a.checkCA(pki.Etcd, time.Now()); err != nil {
 		return nil, err
 	}
-	if err := needRoom(within, 2*a.State, "opening a backup"); err != nil {
-		return nil, hinderedError{err}
+	if err := checkDiskSpace(within, 2*a.State, "opening a backup"); err != nil {
+		return nil, inconclusiveError{err}
 	}
 	if err := sweep(within); err != nil {
 		return nil, err
 	}
-	p := &Past{ended: make(chan error, 2)}
+	p := &Past{exited: make(chan error, 2)}
 	if p.dir, err = os.MkdirTemp(within, pastDir); err != nil {
 		return nil, err
 	}
-	if p.mine, err = os.Open(p.dir); err == nil {
-		err = unix.Flock(int(p.mine.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if p.dirLock, err = os.Open(p.dir); err == nil {
+		err = unix.Flock(int(p.dirLock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(p.dir))
@@ -116,7 +116,7 @@ func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string,
 		return nil, err
 	}
 	return p, p.await(ctx, "etcd", func(ctx context.Context) error {
-		found := etcd.AskServer(ctx, p.etcd, p.etcdURL, strings.TrimSuffix(registry, "/"))
+		found := etcd.QueryServer(ctx, p.etcd, p.etcdURL, strings.TrimSuffix(registry, "/"))
 		if found.Unhealthy != "" {
 			return errors.New(found.Unhealthy)
 		}
@@ -127,7 +127,7 @@ func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string,
 
 // await polls the named process until it responds, exits or times out.
 func (p *Past) await(ctx context.Context, name string, answers func(ctx context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, pastTime)
+	limited, cancel := context.WithTimeout(ctx, pastStartTimeout)
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -137,14 +137,14 @@ func (p *Past) await(ctx context.Context, name string, answers func(ctx context.
 			return nil
 		}
 		select {
-		case why := <-p.ended:
+		case why := <-p.exited:
 			return why
 		case <-tick.C:
 		case <-limited.Done():
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return hinderedError{fmt.Errorf("the temporary %s for the backup is not ready after %v: %w", name, pastTime, err)}
+			return inconclusiveError{fmt.Errorf("the temporary %s for the backup is not ready after %v: %w", name, pastStartTimeout, err)}
 		}
 	}
 }
@@ -194,10 +194,10 @@ func (p *Past) Close() {
 		p.client.Close()
 	}
 	for i := len(p.processes) - 1; i >= 0; i-- { // an API server hangs if its etcd stops first
-		p.processes[i].end()
+		p.processes[i].stop()
 	}
 	_ = os.RemoveAll(p.dir) // the next start removes any leftovers
-	_ = p.mine.Close()
+	_ = p.dirLock.Close()
 }
 
 // pastDir is the name prefix of the directories of temporary clusters.
@@ -226,7 +226,7 @@ func (p *Past) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case why := <-p.ended:
+	case why := <-p.exited:
 		return why
 	}
 }

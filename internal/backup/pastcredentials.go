@@ -80,7 +80,7 @@ func (p *Past) certify(program, user string, groups ...string) (Credentials, cre
 		err = errors.Join(p.writeFile(f.ca, c.CA), p.writeFile(f.certificate, c.Certificate), p.writeFile(f.key, c.Key))
 	}
 	if err != nil {
-		return c, f, hinderedError{fmt.Errorf("creating a temporary certificate for %s: %w", program, err)}
+		return c, f, inconclusiveError{fmt.Errorf("creating a temporary certificate for %s: %w", program, err)}
 	}
 	return c, f, nil
 }
@@ -99,7 +99,7 @@ func (p *Past) writeAPIServerKeys(a *Archive) ([]string, error) {
 		flags = append(flags, "--encryption-provider-config="+encryption)
 	}
 	if err != nil {
-		return nil, hinderedError{fmt.Errorf("writing the keys of the temporary API server: %w", err)}
+		return nil, inconclusiveError{fmt.Errorf("writing the keys of the temporary API server: %w", err)}
 	}
 	return flags, nil
 }

@@ -81,7 +81,7 @@ func TestOpeningChecksTheKeysOfTheBackup(t *testing.T) {
 	} {
 		a := archiveWithKeys(t)
 		a.Files["/pki/"+c.file] = a.Files["/pki/"+c.replacement]
-		if _, err := revive(t.Context(), a, t.TempDir(), t.Logf); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := startPast(t.Context(), a, t.TempDir(), t.Logf); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.file, err, c.want)
 		}
 	}

@@ -20,25 +20,25 @@ const (
 	// niceness gives test processes a lower priority than the processes that serve the cluster.
 	niceness = 10
 	// stopTimeout is how long a process may take to exit after SIGTERM before it is killed.
-	endTime = 20 * time.Second
+	stopTimeout = 20 * time.Second
 )
 
 // command prepares a host binary to run as a child that is killed when this process exits. It also returns the buffer
 // that collects the output.
-func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, *lastWords) {
-	said := &lastWords{}
+func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, *outputTail) {
+	output := &outputTail{}
 	c := exec.CommandContext(ctx, filepath.Join(programDir, name), args...)
-	c.Dir, c.Stdout, c.Stderr = dir, said, said
+	c.Dir, c.Stdout, c.Stderr = dir, output, output
 	c.Env = []string{"PATH=" + programDir + ":/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + dir}
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	return c, said
+	return c, output
 }
 
 // runProgram runs a host binary and waits for it to exit.
 func runProgram(ctx context.Context, dir, name string, args ...string) error {
-	c, said := command(ctx, dir, name, args...)
+	c, output := command(ctx, dir, name, args...)
 	if err := c.Run(); err != nil {
-		return said.explain(name, err)
+		return output.explain(name, err)
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ type program struct {
 
 // start starts a server process in the background.
 func (p *Past) start(name string, args ...string) error {
-	c, said := command(context.Background(), p.dir, name, args...)
+	c, output := command(context.Background(), p.dir, name, args...)
 	if err := c.Start(); err != nil {
 		return fmt.Errorf("starting %s: %w", name, err)
 	}
@@ -64,46 +64,46 @@ func (p *Past) start(name string, args ...string) error {
 		if err == nil {
 			err = errors.New("exited unexpectedly")
 		}
-		p.ended <- said.explain(name, err)
+		p.exited <- output.explain(name, err)
 	}()
 	return nil
 }
 
 // stop terminates the process and waits for it to exit.
-func (p *program) end() {
+func (p *program) stop() {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	timer := time.AfterFunc(endTime, func() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) })
+	timer := time.AfterFunc(stopTimeout, func() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) })
 	defer timer.Stop()
 	<-p.done
 }
 
 // outputTail is a writer that keeps only the end of a process's output.
-type lastWords struct {
+type outputTail struct {
 	mu   sync.Mutex
 	text []byte
 }
 
 const (
-	wordsKept  = 16 << 10 // bytes
+	tailBytes  = 16 << 10 // bytes
 	linesShown = 3
 )
 
-func (w *lastWords) Write(b []byte) (int, error) {
+func (w *outputTail) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.text = append(w.text, b...)
-	if over := len(w.text) - wordsKept; over > 0 {
+	if over := len(w.text) - tailBytes; over > 0 {
 		w.text = append(w.text[:0], w.text[over:]...)
 	}
 	return len(b), nil
 }
 
-func (w *lastWords) explain(name string, err error) error {
+func (w *outputTail) explain(name string, err error) error {
 	return fmt.Errorf("%s failed (%w): %s", name, err, w.last())
 }
 
 // last returns the last lines of the output, joined into one line.
-func (w *lastWords) last() string {
+func (w *outputTail) last() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	lines := strings.Split(string(bytes.TrimSpace(w.text)), "\n")

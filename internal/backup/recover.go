@@ -85,7 +85,7 @@ func rank(u unstructured.Unstructured) int {
 }
 
 // regeneratedKinds lists the resource types that controllers and kubelets re-create.
-var others = []string{"events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io",
+var regeneratedKinds = []string{"events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io",
 	"leases.coordination.k8s.io", "controllerrevisions.apps"}
 
 // read returns the objects that w selects. For a namespace, the Namespace object is first.
@@ -123,13 +123,13 @@ func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstruc
 		return nil, err
 	}
 	wanted := slices.DeleteFunc(strings.Fields(string(kinds)),
-		func(kind string) bool { return slices.Contains(others, kind) })
+		func(kind string) bool { return slices.Contains(regeneratedKinds, kind) })
 	within, err := get(strings.Join(wanted, ","), "--namespace="+w.Name)
 	if err != nil {
 		return nil, err
 	}
 	for _, item := range within {
-		if !madeByOthers(item) {
+		if !isRegenerated(item) {
 			items = append(items, item)
 		}
 	}
@@ -138,7 +138,7 @@ func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstruc
 }
 
 // isRegenerated reports whether a controller re-creates the object.
-func madeByOthers(u unstructured.Unstructured) bool {
+func isRegenerated(u unstructured.Unstructured) bool {
 	kind, _, _ := unstructured.NestedString(u.Object, "type")
 	return slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
 		return o.Controller != nil && *o.Controller
@@ -166,14 +166,14 @@ func strip(u unstructured.Unstructured) *unstructured.Unstructured {
 
 // kubectl runs kubectl and returns its standard output, even if it failed.
 func kubectl(ctx context.Context, dir, kubeconfig string, stdin []byte, args ...string) ([]byte, error) {
-	c, said := command(ctx, dir, "kubectl", append([]string{"--kubeconfig=" + kubeconfig}, args...)...)
+	c, stderr := command(ctx, dir, "kubectl", append([]string{"--kubeconfig=" + kubeconfig}, args...)...)
 	var out bytes.Buffer
 	c.Stdin, c.Stdout = bytes.NewReader(stdin), &out
 	if err := c.Run(); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		return out.Bytes(), errors.New(said.last())
+		return out.Bytes(), errors.New(stderr.last())
 	}
 	return out.Bytes(), nil
 }

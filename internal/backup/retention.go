@@ -16,7 +16,7 @@ type Retention struct {
 
 // manualBackupsKept is the number of manual backups that are kept in addition, so that a backup taken before a change
 // is still available afterwards.
-const keptByHand = 10
+const manualBackupsKept = 10
 
 // Expired returns the backups that no longer need to be kept. The newest backup and the newest one that passed a
 // restore test never expire.
@@ -36,7 +36,7 @@ func (r Retention) Expired(all []Info) []Info {
 	of(r.Hourly, any, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
 	of(r.Daily, any, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
 	of(r.Weekly, any, func(i Info) string { year, week := i.Time.UTC().ISOWeek(); return fmt.Sprint(year, week) })
-	of(keptByHand, func(i Info) bool { return i.Manual }, each)
+	of(manualBackupsKept, func(i Info) bool { return i.Manual }, each)
 	of(1, any, each)
 	of(1, Info.Good, each)
 	var expired []Info

@@ -49,7 +49,7 @@ func TestRetention(t *testing.T) {
 				t.Fatalf("seed %d, backup %d: a second pass also expires %v", seed, n, again)
 			}
 		}
-		if most := keep.Hourly + keep.Daily + keep.Weekly + keptByHand + 2; len(kept) > most {
+		if most := keep.Hourly + keep.Daily + keep.Weekly + manualBackupsKept + 2; len(kept) > most {
 			t.Errorf("seed %d: %d backups are kept, want at most %d", seed, len(kept), most)
 		}
 	}

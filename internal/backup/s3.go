@@ -42,7 +42,7 @@ const (
 	// to 640 GB.
 	partSize = 64 << 20
 	// parallelReads is the number of metadata objects that are read concurrently.
-	readAtOnce = 8
+	parallelReads = 8
 )
 
 func (s S3) key(name, end string) string { return path.Join(s.Prefix, name+end) }
@@ -60,11 +60,11 @@ func (s S3) List(ctx context.Context) ([]Info, error) {
 	}
 	found := make([]Info, len(names))
 	reading, ctx := errgroup.WithContext(ctx)
-	reading.SetLimit(readAtOnce)
+	reading.SetLimit(parallelReads)
 	for i, name := range names {
 		reading.Go(func() error {
-			content, err := s.ask(ctx, c, request{method: http.MethodGet, key: s.key(name, InfoEnd)})
-			if refused, is := errors.AsType[*refusal](err); is && refused.Code == "NoSuchKey" {
+			content, err := s.call(ctx, c, request{method: http.MethodGet, key: s.key(name, InfoSuffix)})
+			if refused, is := errors.AsType[*s3Error](err); is && refused.Code == "NoSuchKey" {
 				return nil // deleted since it was listed
 			}
 			if info, ok := ParseInfo(name, content); ok {
@@ -97,7 +97,7 @@ func (s S3) names(ctx context.Context, c *http.Client) ([]string, error) {
 		if next != "" {
 			query.Set("continuation-token", next)
 		}
-		content, err := s.ask(ctx, c, request{method: http.MethodGet, query: query})
+		content, err := s.call(ctx, c, request{method: http.MethodGet, query: query})
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +111,7 @@ func (s S3) names(ctx context.Context, c *http.Client) ([]string, error) {
 		}
 		for _, o := range page.Contents {
 			if name := strings.TrimPrefix(o.Key, prefix); IsInfo(name) {
-				names = append(names, strings.TrimSuffix(name, InfoEnd))
+				names = append(names, strings.TrimSuffix(name, InfoSuffix))
 			}
 		}
 		if next = page.NextContinuationToken; !page.IsTruncated || next == "" {
@@ -127,9 +127,9 @@ func (s S3) Put(ctx context.Context, i Info, from *os.File) error {
 		return err
 	}
 	defer c.CloseIdleConnections()
-	key := s.key(i.Name, backupEnd)
+	key := s.key(i.Name, backupSuffix)
 	if i.Size <= partSize {
-		_, err = s.ask(ctx, c, request{method: http.MethodPut, key: key, body: io.NewSectionReader(from, 0, i.Size)})
+		_, err = s.call(ctx, c, request{method: http.MethodPut, key: key, body: io.NewSectionReader(from, 0, i.Size)})
 	} else {
 		err = s.putParts(ctx, c, key, from, i.Size)
 	}
@@ -156,7 +156,7 @@ type part struct {
 }
 
 func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.ReaderAt, size int64) (err error) {
-	content, err := s.ask(ctx, c, request{method: http.MethodPost, key: key, query: url.Values{"uploads": {""}}})
+	content, err := s.call(ctx, c, request{method: http.MethodPost, key: key, query: url.Values{"uploads": {""}}})
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.Re
 		// Abort the upload, because its parts would use storage without appearing in listings.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		_, _ = s.ask(limited, c, request{method: http.MethodDelete, key: key,
+		_, _ = s.call(limited, c, request{method: http.MethodDelete, key: key,
 			query: url.Values{"uploadId": {begun.UploadId}}})
 	}()
 	var whole struct {
@@ -193,7 +193,7 @@ func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.Re
 	if err != nil {
 		return err
 	}
-	_, err = s.ask(ctx, c, request{method: http.MethodPost, key: key, query: url.Values{"uploadId": {begun.UploadId}},
+	_, err = s.call(ctx, c, request{method: http.MethodPost, key: key, query: url.Values{"uploadId": {begun.UploadId}},
 		body: bytes.NewReader(list)})
 	return err
 }
@@ -204,7 +204,7 @@ func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := s.send(ctx, c, request{method: http.MethodGet, key: s.key(name, backupEnd)})
+	answer, err := s.send(ctx, c, request{method: http.MethodGet, key: s.key(name, backupSuffix)})
 	if err != nil {
 		return nil, err
 	}
@@ -217,12 +217,12 @@ func (s S3) Note(ctx context.Context, i Info) error {
 	if err != nil {
 		return err
 	}
-	return s.once(ctx, request{method: http.MethodPut, key: s.key(i.Name, InfoEnd), body: bytes.NewReader(content)})
+	return s.once(ctx, request{method: http.MethodPut, key: s.key(i.Name, InfoSuffix), body: bytes.NewReader(content)})
 }
 
 // Delete removes a backup. It removes the metadata first, so that a partly deleted backup is never listed.
 func (s S3) Delete(ctx context.Context, name string) error {
-	for _, end := range []string{InfoEnd, backupEnd} {
+	for _, end := range []string{InfoSuffix, backupSuffix} {
 		if err := s.once(ctx, request{method: http.MethodDelete, key: s.key(name, end)}); err != nil {
 			return err
 		}
@@ -237,6 +237,6 @@ func (s S3) once(ctx context.Context, r request) error {
 		return err
 	}
 	defer c.CloseIdleConnections()
-	_, err = s.ask(ctx, c, r)
+	_, err = s.call(ctx, c, r)
 	return err
 }

@@ -96,14 +96,14 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 		want  string // expected in the error; empty for success
 	}{
 		"no fault":               {small, answer(0, "", "", 0, ""), ""},
-		"one request timeout":    {small, answer(1, "PUT", backupEnd, 400, failure("RequestTimeout")), ""},
+		"one request timeout":    {small, answer(1, "PUT", backupSuffix, 400, failure("RequestTimeout")), ""},
 		"one late error":         {large, answer(1, "POST", "uploadId", 200, failure("InternalError")), ""},
 		"permanent late error":   {large, answer(1, "POST", "uploadId", 200, failure("InvalidPart")), "InvalidPart"},
 		"only whitespace":        {large, answer(always, "POST", "uploadId", 200, "  \n "), "incomplete"},
 		"HTML page from a proxy": {large, answer(always, "POST", "uploadId", 200, "<html/>"), "did not confirm"},
 		"lost part":              {large, answer(always, "PUT", "partNumber=2", 200, ""), "instead of"},
-		"lost object":            {small, answer(always, "PUT", backupEnd, 200, ""), "did not confirm"},
-		"redirected metadata":    {small, answer(always, "PUT", InfoEnd, 302, ""), "302"},
+		"lost object":            {small, answer(always, "PUT", backupSuffix, 200, ""), "did not confirm"},
+		"redirected metadata":    {small, answer(always, "PUT", InfoSuffix, 302, ""), "302"},
 		"metadata stored despite an error": {small, func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
 			if r.Method != http.MethodPut || !IsInfo(r.URL.Path) {
 				return false
@@ -117,7 +117,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			t.Parallel()
 			cluster := newOrigin(t)
 			taken := func(at time.Time) Info {
-				return noError(cluster.key.Sign(Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod",
+				return noError(cluster.key.Sign(Info{Format: Format, Name: backupName("prod", "m1", at), Cluster: "prod",
 					ClusterID: "id", Host: "m1", Time: at, Revision: at.Unix(), Size: c.size}))
 			}
 			now := time.Now().UTC().Truncate(time.Second)
@@ -126,12 +126,12 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			store := &uploadStore{metadata: map[string][]byte{old.Name + InfoEnd: metadata},
-				sizes: map[string]int64{old.Name + backupEnd: old.Size}, parts: map[string]int64{}, fault: c.fault}
+			store := &uploadStore{metadata: map[string][]byte{old.Name + InfoSuffix: metadata},
+				sizes: map[string]int64{old.Name + backupSuffix: old.Size}, parts: map[string]int64{}, fault: c.fault}
 			server := httptest.NewServer(store)
 			defer server.Close()
 			h := cluster.host(t)
-			file := Directory(h.Directory).file(fresh.Name, backupEnd)
+			file := Directory(h.Directory).file(fresh.Name, backupSuffix)
 			if err := os.WriteFile(file, nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -150,7 +150,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			store.mu.Lock()
 			defer store.mu.Unlock()
 			got := slices.AppendSeq(slices.Collect(maps.Keys(store.sizes)), maps.Keys(store.metadata))
-			if !slices.Equal(got, []string{kept + backupEnd, kept + InfoEnd}) {
+			if !slices.Equal(got, []string{kept + backupSuffix, kept + InfoSuffix}) {
 				t.Errorf("the store has %q, want only %s", got, kept)
 			}
 		})

@@ -31,34 +31,34 @@ type request struct {
 const (
 	// responseHeaderTimeout is how long a store may take to start its response. stallTime is how long the transfer of a
 	// request or response body may make no progress.
-	beginsWithin = time.Minute
-	stallTime    = 2 * time.Minute
+	responseHeaderTimeout = time.Minute
+	stallTime             = 2 * time.Minute
 	// cleanupTime limits the removal of a failed upload.
 	cleanupTime = 15 * time.Second
 	// tries is the maximum number of attempts for a request that fails temporarily.
 	tries = 4
 	// maxResponse is the size limit in bytes for a response. It is enough for a listing of 1,000 objects.
-	maxAnswer = 4 << 20
+	maxResponse = 4 << 20
 )
 
 // s3Error is an S3 error response.
-type refusal struct {
+type s3Error struct {
 	XMLName xml.Name `xml:"Error"`
 	Code    string
 	Message string
 }
 
-func (r *refusal) Error() string { return strings.TrimSuffix(r.Code+": "+r.Message, ": ") }
+func (r *s3Error) Error() string { return strings.TrimSuffix(r.Code+": "+r.Message, ": ") }
 
 // temporary reports whether the error code calls for a retry, regardless of the HTTP status.
-func (r *refusal) temporary() bool {
+func (r *s3Error) temporary() bool {
 	return slices.Contains([]string{"InternalError", "ServiceUnavailable", "SlowDown", "RequestTimeout"}, r.Code)
 }
 
 // connect returns an HTTP client for the store. It does not open a connection yet.
 func (s S3) connect() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.ResponseHeaderTimeout = beginsWithin
+	transport.ResponseHeaderTimeout = responseHeaderTimeout
 	if len(s.CAs) > 0 {
 		pool, err := x509.SystemCertPool()
 		if err != nil {
@@ -98,7 +98,7 @@ func (s S3) confirm(ctx context.Context, c *http.Client, key string, size int64)
 
 // call sends a request and returns the response body. It retries temporary failures, including errors reported in the
 // body.
-func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) {
+func (s S3) call(ctx context.Context, c *http.Client, r request) ([]byte, error) {
 	var content []byte
 	err := s.retry(ctx, func() (again bool, err error) {
 		answer, again, err := s.try(ctx, c, r)
@@ -106,7 +106,7 @@ func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) 
 			return again, err
 		}
 		defer func() { _ = answer.Body.Close() }()
-		if content, err = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)); err != nil {
+		if content, err = io.ReadAll(io.LimitReader(answer.Body, maxResponse)); err != nil {
 			return true, err
 		}
 		if r.method == http.MethodPost {
@@ -123,7 +123,7 @@ func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) 
 // checkResult checks the body of a successful response to a POST. A store that completes a multipart upload sends
 // status 200 immediately, then whitespace to keep the connection alive, and finally the result or an error.
 func checkResult(content []byte) (again bool, err error) {
-	if refused := (&refusal{}); xml.Unmarshal(content, refused) == nil {
+	if refused := (&s3Error{}); xml.Unmarshal(content, refused) == nil {
 		return refused.temporary(), refused
 	}
 	if err := xml.Unmarshal(content, &struct{}{}); err != nil {
@@ -165,7 +165,7 @@ func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Re
 	if err != nil {
 		return nil, false, err
 	}
-	signed, moving := watched(signed)
+	signed, moving := watchForStall(signed)
 	answer, err = c.Do(signed)
 	moving.sent()
 	if err != nil {
@@ -178,13 +178,13 @@ func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Re
 		}
 		return nil, true, err
 	}
-	answer.Body = receiving{answer.Body, moving}
+	answer.Body = responseBody{answer.Body, moving}
 	if answer.StatusCode < 300 {
 		return answer, false, nil
 	}
-	content, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	content, _ := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
 	_ = answer.Body.Close()
-	refused := &refusal{}
+	refused := &s3Error{}
 	if xml.Unmarshal(content, refused) != nil {
 		refused.Code = answer.Status
 	}
@@ -245,7 +245,7 @@ func (s S3) explain(err error) error {
 		"AccessDenied":          "access denied: the access key needs permission to list, read, write and delete objects in the bucket",
 		"NoSuchBucket":          "bucket " + s.Bucket + " does not exist: create it first",
 	}
-	if refused, is := errors.AsType[*refusal](err); is && fixes[refused.Code] != "" {
+	if refused, is := errors.AsType[*s3Error](err); is && fixes[refused.Code] != "" {
 		err = fmt.Errorf("%s (%w)", fixes[refused.Code], err)
 	}
 	return fmt.Errorf("store %s (%s): %w", s.Called, cmp.Or(s.Endpoint, "AWS"), err)

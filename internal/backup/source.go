@@ -33,14 +33,14 @@ func (e Etcd) credentials() (*tls.Config, error) {
 }
 
 // members returns the status of each reachable member, and an error message for each unreachable one.
-func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Standing, unreachable []string) {
-	answers := make([]etcd.Standing, len(e.Servers))
+func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Progress, unreachable []string) {
+	answers := make([]etcd.Progress, len(e.Servers))
 	why := make([]string, len(e.Servers))
 	var asking sync.WaitGroup
 	for i, server := range e.Servers {
 		asking.Go(func() {
 			var err error
-			if answers[i], err = etcd.Stand(ctx, config, server); err != nil {
+			if answers[i], err = etcd.GetProgress(ctx, config, server); err != nil {
 				why[i] = fmt.Sprintf("%s: %v", server, err)
 			}
 		})
@@ -49,7 +49,7 @@ func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Sta
 	for i := range answers {
 		if why[i] != "" {
 			unreachable = append(unreachable, why[i])
-		} else if !slices.ContainsFunc(found, func(s etcd.Standing) bool { return s.ID == answers[i].ID }) {
+		} else if !slices.ContainsFunc(found, func(s etcd.Progress) bool { return s.ID == answers[i].ID }) {
 			found = append(found, answers[i])
 		}
 	}
@@ -57,24 +57,24 @@ func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Sta
 }
 
 // votersWithLeader returns the voting members that have a leader. Only their data is known to be the cluster's.
-func led(members []etcd.Standing) []etcd.Standing {
-	return slices.DeleteFunc(slices.Clone(members), func(s etcd.Standing) bool { return s.Learner || s.Leader == "" })
+func votersWithLeader(members []etcd.Progress) []etcd.Progress {
+	return slices.DeleteFunc(slices.Clone(members), func(s etcd.Progress) bool { return s.Learner || s.Leader == "" })
 }
 
 // maxLag is the number of raft entries that a member may lag behind and still count as up to date. Some lag is normal,
 // because writes continue while the members are queried.
-const behind = 1000
+const maxLag = 1000
 
 // snapshotSource chooses the member to take the snapshot from. It prefers an up-to-date follower, because the leader is
 // the busiest member, and among followers it prefers the local one.
-func source(members []etcd.Standing) (etcd.Standing, error) {
+func snapshotSource(members []etcd.Progress) (etcd.Progress, error) {
 	if len(members) == 0 {
-		return etcd.Standing{}, errors.New("no etcd member has quorum")
+		return etcd.Progress{}, errors.New("no etcd member has quorum")
 	}
-	ahead := slices.MaxFunc(members, func(a, b etcd.Standing) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
+	ahead := slices.MaxFunc(members, func(a, b etcd.Progress) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
 	for _, leads := range []bool{false, true} {
 		for _, m := range members { // in the order of Settings, local member first
-			if (m.ID == m.Leader) == leads && m.Applied+behind >= ahead {
+			if (m.ID == m.Leader) == leads && m.Applied+maxLag >= ahead {
 				return m, nil
 			}
 		}
@@ -85,12 +85,12 @@ func source(members []etcd.Standing) (etcd.Standing, error) {
 // consistentMembers compares the members' data hashes at one revision. It returns the majority that agrees, with a
 // warning if other members differ, which means that their data is corrupt. It fails if there is no majority. Members
 // that return no hash are left out; if fewer than two return one, all members are assumed to agree.
-func (h Host) agreeing(ctx context.Context, config *tls.Config, members []etcd.Standing) (list []etcd.Standing,
+func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members []etcd.Progress) (list []etcd.Progress,
 	warning string, err error) {
 	if len(members) < 2 {
 		return members, "", nil
 	}
-	revision, err := etcd.Hashed(ctx, config, members[0].URL)
+	revision, err := etcd.HashedRevision(ctx, config, members[0].URL)
 	if err != nil || revision == 0 {
 		return members, "", ctx.Err()
 	}
@@ -100,7 +100,7 @@ func (h Host) agreeing(ctx context.Context, config *tls.Config, members []etcd.S
 		asking.Go(func() { hashes[i], errs[i] = etcd.HashAt(ctx, config, m.URL, revision) })
 	}
 	asking.Wait()
-	var answered []etcd.Standing
+	var answered []etcd.Progress
 	var have []etcd.Hash
 	for i, m := range members {
 		if errs[i] == nil {
@@ -116,9 +116,9 @@ func (h Host) agreeing(ctx context.Context, config *tls.Config, members []etcd.S
 
 // compare implements consistentMembers without I/O. Hashes are comparable only between members that were compacted at
 // the same revision.
-func compare(members []etcd.Standing, hashes []etcd.Hash, revision int64) (list []etcd.Standing, warning string,
+func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list []etcd.Progress, warning string,
 	err error) {
-	groups := map[etcd.Hash][]etcd.Standing{}
+	groups := map[etcd.Hash][]etcd.Progress{}
 	differ := false
 	for i, h := range hashes {
 		groups[h] = append(groups[h], members[i])

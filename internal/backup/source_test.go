@@ -8,31 +8,31 @@ import (
 )
 
 func TestSource(t *testing.T) {
-	member := func(id string, applied uint64) etcd.Standing {
-		return etcd.Standing{ID: id, Leader: "a", Applied: applied}
+	member := func(id string, applied uint64) etcd.Progress {
+		return etcd.Progress{ID: id, Leader: "a", Applied: applied}
 	}
 	for _, c := range []struct {
 		name    string
-		members []etcd.Standing
+		members []etcd.Progress
 		want    string
 	}{
-		{"alone", []etcd.Standing{member("a", 10)}, "a"},
-		{"local follower", []etcd.Standing{member("b", 9000), member("a", 9100), member("c", 9100)}, "b"},
-		{"local leader", []etcd.Standing{member("a", 9100), member("b", 9000), member("c", 9100)}, "b"},
-		{"lagging local follower", []etcd.Standing{member("b", 10), member("a", 9100), member("c", 9100)}, "c"},
-		{"all followers lag behind", []etcd.Standing{member("b", 10), member("a", 9100), member("c", 20)}, "a"},
+		{"alone", []etcd.Progress{member("a", 10)}, "a"},
+		{"local follower", []etcd.Progress{member("b", 9000), member("a", 9100), member("c", 9100)}, "b"},
+		{"local leader", []etcd.Progress{member("a", 9100), member("b", 9000), member("c", 9100)}, "b"},
+		{"lagging local follower", []etcd.Progress{member("b", 10), member("a", 9100), member("c", 9100)}, "c"},
+		{"all followers lag behind", []etcd.Progress{member("b", 10), member("a", 9100), member("c", 20)}, "a"},
 	} {
-		if got, err := source(c.members); err != nil || got.ID != c.want {
+		if got, err := snapshotSource(c.members); err != nil || got.ID != c.want {
 			t.Errorf("%s: %s, %v; want %s", c.name, got.ID, err, c.want)
 		}
 	}
-	if _, err := source(nil); err == nil {
+	if _, err := snapshotSource(nil); err == nil {
 		t.Error("a snapshot source was chosen from no members")
 	}
 }
 
 func TestCompareMembers(t *testing.T) {
-	members := []etcd.Standing{{URL: "m1"}, {URL: "m2"}, {URL: "m3"}}
+	members := []etcd.Progress{{URL: "m1"}, {URL: "m2"}, {URL: "m3"}}
 	same, other, compacted := etcd.Hash{Of: 1, Compacted: 5}, etcd.Hash{Of: 2, Compacted: 5},
 		etcd.Hash{Of: 3, Compacted: 9}
 	for _, c := range []struct {

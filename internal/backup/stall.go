@@ -10,47 +10,47 @@ import (
 
 // stallWatch cancels a request whose transfer makes no progress. TCP alone would take 15 minutes to notice, and other
 // control plane nodes would wait for the backup lock all that time.
-type movement struct {
+type stallWatch struct {
 	ctx   context.Context
 	stop  context.CancelCauseFunc
 	timer *time.Timer
 }
 
 // watchForStall returns a copy of r that is cancelled if none of its body is sent for stallTime.
-func watched(r *http.Request) (*http.Request, movement) {
+func watchForStall(r *http.Request) (*http.Request, stallWatch) {
 	ctx, stop := context.WithCancelCause(r.Context())
-	m := movement{ctx: ctx, stop: stop}
+	m := stallWatch{ctx: ctx, stop: stop}
 	m.timer = time.AfterFunc(stallTime, m.stalled)
 	r = r.WithContext(ctx)
 	if r.Body != nil {
-		r.Body = sending{r.Body, m}
+		r.Body = requestBody{r.Body, m}
 	}
 	return r, m
 }
 
-func (m movement) stalled() { m.stop(fmt.Errorf("transfer stalled for %v", stallTime)) }
+func (m stallWatch) stalled() { m.stop(fmt.Errorf("transfer stalled for %v", stallTime)) }
 
 // sent stops the upload timer once the response has started.
-func (m movement) sent() { m.timer.Stop() }
+func (m stallWatch) sent() { m.timer.Stop() }
 
 // requestBody resets the stall timer on each read, because a read means that the previous data was sent.
-type sending struct {
+type requestBody struct {
 	io.ReadCloser
-	m movement
+	m stallWatch
 }
 
-func (s sending) Read(b []byte) (int, error) {
+func (s requestBody) Read(b []byte) (int, error) {
 	s.m.timer.Reset(stallTime)
 	return s.ReadCloser.Read(b)
 }
 
 // responseBody cancels the request if a single read blocks for stallTime. Time between reads does not count.
-type receiving struct {
+type responseBody struct {
 	io.ReadCloser
-	m movement
+	m stallWatch
 }
 
-func (r receiving) Read(b []byte) (int, error) {
+func (r responseBody) Read(b []byte) (int, error) {
 	watchdog := time.AfterFunc(stallTime, r.m.stalled)
 	defer watchdog.Stop()
 	n, err := r.ReadCloser.Read(b)
@@ -60,7 +60,7 @@ func (r receiving) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (r receiving) Close() error {
+func (r responseBody) Close() error {
 	defer r.m.stop(nil)
 	return r.ReadCloser.Close()
 }

@@ -17,7 +17,7 @@ func TestStall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, m := watched(r)
+		r, m := watchForStall(r)
 		defer m.stop(nil)
 		for range 5 {
 			time.Sleep(stallTime - time.Second)
@@ -39,9 +39,9 @@ func TestSlowReader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, m := watched(r)
+		r, m := watchForStall(r)
 		m.sent()
-		body := receiving{io.NopCloser(strings.NewReader("the file of a backup")), m}
+		body := responseBody{io.NopCloser(strings.NewReader("the file of a backup")), m}
 		for range 3 {
 			time.Sleep(2 * stallTime)
 			if _, err := io.ReadFull(body, make([]byte, 1)); err != nil || r.Context().Err() != nil {

@@ -24,11 +24,11 @@ type Store interface {
 
 // File name suffixes of a backup and of its metadata.
 const (
-	backupEnd = ".backup"
-	InfoEnd   = ".json"
+	backupSuffix = ".backup"
+	InfoSuffix   = ".json"
 )
 
 // IsInfo reports whether name is the name of a backup metadata file.
 func IsInfo(name string) bool {
-	return strings.HasSuffix(name, InfoEnd) && !strings.HasPrefix(name, ".")
+	return strings.HasSuffix(name, InfoSuffix) && !strings.HasPrefix(name, ".")
 }

@@ -86,7 +86,7 @@ func TestStoreRefuses(t *testing.T) {
 	refuse := func(status int, code string) func(w http.ResponseWriter) {
 		return func(w http.ResponseWriter) {
 			w.WriteHeader(status)
-			_ = xml.NewEncoder(w).Encode(refusal{Code: code, Message: "no"})
+			_ = xml.NewEncoder(w).Encode(s3Error{Code: code, Message: "no"})
 		}
 	}
 	for bucket, c := range map[string]struct {

@@ -59,11 +59,11 @@ func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
 		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
 	}
 	run, taken, copies := Run{Time: time.Now()}, false, map[string]Run{}
-	patience := startTime
+	patience := etcdStartTimeout
 	if manual {
 		patience = 0
 	}
-	info, err := h.locked(ctx, patience, func(ctx context.Context) (info Info, err error) {
+	info, err := h.withLock(ctx, patience, func(ctx context.Context) (info Info, err error) {
 		info, run.Warning, err = h.take(ctx, manual)
 		run.Backup = info.Name
 		taken = err == nil
@@ -78,7 +78,7 @@ func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
 	if !taken {
 		run = run.failed(err)
 	}
-	return info, errors.Join(err, h.remember(func(r *Record) {
+	return info, errors.Join(err, h.updateRecord(func(r *Record) {
 		r.Taken = run
 		if r.Stores == nil {
 			r.Stores = map[string]Run{}
@@ -89,17 +89,17 @@ func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
 
 // etcdStartTimeout is how long a scheduled backup waits for etcd, because systemd runs a missed timer as soon as the
 // host has booted.
-const startTime = 5 * time.Minute
+const etcdStartTimeout = 5 * time.Minute
 
 // waitForQuorum waits up to patience for etcd members that have quorum, and returns them.
-func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Duration) ([]etcd.Standing, error) {
+func (h Host) waitForQuorum(ctx context.Context, config *tls.Config, patience time.Duration) ([]etcd.Progress, error) {
 	over := time.NewTimer(patience)
 	defer over.Stop()
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
 	for {
 		members, unreachable := h.Etcd.members(ctx, config)
-		if can := led(members); len(can) > 0 {
+		if can := votersWithLeader(members); len(can) > 0 {
 			return can, nil
 		}
 		select {
@@ -113,13 +113,13 @@ func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Durat
 }
 
 // withLock waits for etcd and calls do while holding the cluster-wide backup lock.
-func (h Host) locked(ctx context.Context, patience time.Duration, do func(ctx context.Context) (Info,
+func (h Host) withLock(ctx context.Context, patience time.Duration, do func(ctx context.Context) (Info,
 	error)) (info Info, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
 		return info, err
 	}
-	members, err := h.ready(ctx, config, patience)
+	members, err := h.waitForQuorum(ctx, config, patience)
 	if err != nil {
 		return info, err
 	}
@@ -132,7 +132,7 @@ func (h Host) locked(ctx context.Context, patience time.Duration, do func(ctx co
 }
 
 // updateRecord applies change to the host's Record file.
-func (h Host) remember(change func(*Record)) error {
+func (h Host) updateRecord(change func(*Record)) error {
 	r, err := readRecord(h.Record)
 	if err != nil {
 		r = Record{} // a corrupt record only loses the last outcomes
@@ -151,14 +151,14 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 	if err != nil {
 		return info, "", err
 	}
-	marker := h.mark(ctx) // write before querying the members, so that the chosen one has it
+	marker := h.writeMarker(ctx) // write before querying the members, so that the chosen one has it
 	members, _ := h.Etcd.members(ctx, config)
-	members = led(members)
-	agreed, warning, err := h.agreeing(ctx, config, members)
+	members = votersWithLeader(members)
+	agreed, warning, err := h.consistentMembers(ctx, config, members)
 	if err != nil {
 		return info, "", err
 	}
-	from, err := source(agreed)
+	from, err := snapshotSource(agreed)
 	if err != nil {
 		return info, warning, err
 	}
@@ -166,7 +166,7 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 	if err := h.prune(ctx, Directory(h.Directory)); err != nil {
 		return info, warning, err
 	}
-	info = h.about(manual, marker, from)
+	info = h.newInfo(manual, marker, from)
 	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(from.Size)), from.URL)
 	if err := etcd.Snapshot(ctx, config, from.URL, func(size int64, state io.Reader) error {
 		info.State = size
@@ -178,7 +178,7 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 }
 
 // ownBackups filters out the backups of other clusters, which may share a store.
-func (h Host) ours(all []Info) []Info {
+func (h Host) ownBackups(all []Info) []Info {
 	return slices.DeleteFunc(all, func(i Info) bool { return i.ClusterID != h.clusterID() || i.Cluster != h.Cluster })
 }
 
@@ -193,7 +193,7 @@ func (h Host) prune(ctx context.Context, s Store) error {
 		return err
 	}
 	_, local := s.(Directory)
-	for _, i := range h.Retention.prunable(h.ours(all), trust, local) {
+	for _, i := range h.Retention.prunable(h.ownBackups(all), trust, local) {
 		if err := s.Delete(ctx, i.Name); err != nil {
 			return err
 		}
@@ -214,11 +214,11 @@ func (h Host) clusterID() string {
 	return id.Cluster
 }
 
-func (h Host) about(manual bool, marker string, from etcd.Standing) Info {
+func (h Host) newInfo(manual bool, marker string, from etcd.Progress) Info {
 	now := time.Now().UTC().Truncate(time.Second)
 	return Info{
 		ClusterID: h.clusterID(), Services: h.Services, Keys: h.Keys,
-		Format: Format, Name: nameOf(h.Cluster, h.Settings.Host, now), Cluster: h.Cluster, Time: now,
+		Format: Format, Name: backupName(h.Cluster, h.Settings.Host, now), Cluster: h.Cluster, Time: now,
 		Host: h.Settings.Host, Manual: manual,
 		Kubernetes: h.Kubernetes, Etcd: from.Version, Revision: from.Revision, Marker: marker, Recipients: h.Recipients,
 	}
@@ -238,7 +238,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	for _, f := range files {
 		byPath[f.Path] = f
 	}
-	if err := complete(*info, byPath); err != nil {
+	if err := checkComplete(*info, byPath); err != nil {
 		return fmt.Errorf("a backup taken on this host would not be restorable: %w; run \"kubewright apply\"", err)
 	}
 	key, err := h.signingKey()
@@ -262,7 +262,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	}()
 	// Require space for the uncompressed snapshot, although the file will be smaller. Keeping the disk of a control
 	// plane node from filling up matters more than one backup.
-	if err := needRoom(h.Directory, info.State, "a backup"); err != nil {
+	if err := checkDiskSpace(h.Directory, info.State, "a backup"); err != nil {
 		return err
 	}
 	sum := sha256.New()
@@ -282,7 +282,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 }
 
 // checkDiskSpace returns an error if dir has fewer than needed bytes free.
-func needRoom(dir string, needed int64, what string) error {
+func checkDiskSpace(dir string, needed int64, what string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return err
@@ -298,16 +298,16 @@ func needRoom(dir string, needed int64, what string) error {
 
 // recipients returns the cluster's own public key and the recipients from the cluster file, and records them in info.
 func (h Host) recipients(info *Info) ([]age.Recipient, error) {
-	own, err := h.own()
+	own, err := h.clusterKey()
 	if err != nil {
 		return nil, err
 	}
 	info.Recipients = append([]string{own.Recipient().String()}, h.Recipients...)
-	return recipientsOf(info.Recipients)
+	return parseRecipients(info.Recipients)
 }
 
 // clusterKey returns the cluster's own age key.
-func (h Host) own() (*age.X25519Identity, error) {
+func (h Host) clusterKey() (*age.X25519Identity, error) {
 	content, err := os.ReadFile(h.Settings.Identity)
 	if err != nil {
 		return nil, err
@@ -356,7 +356,7 @@ func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
 
 // sameRunWindow is the maximum time between two backups that belong to the same scheduled run. Control plane nodes take
 // their backups one after another.
-const together = 30 * time.Minute
+const sameRunWindow = 30 * time.Minute
 
 func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err error) {
 	all, err := h.selectable(ctx, s)
@@ -366,11 +366,11 @@ func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err er
 	for _, i := range all {
 		// Ignore backups dated in the future, which were taken with a wrong clock.
 		if age := info.Time.Sub(i.Time); !info.Manual && i.Host != info.Host && age >= 0 &&
-			age < min(h.Every/2, together) {
+			age < min(h.Every/2, sameRunWindow) {
 			return false, nil
 		}
 	}
-	f, err := os.Open(Directory(h.Directory).file(info.Name, backupEnd))
+	f, err := os.Open(Directory(h.Directory).file(info.Name, backupSuffix))
 	if err != nil {
 		return false, err
 	}

@@ -17,15 +17,15 @@ import (
 const testEvery = 6 * 24 * time.Hour
 
 // namedStore is a store and its name. The name is empty for the host's own directory.
-type place struct {
+type namedStore struct {
 	name string
 	Store
 }
 
-func (h Host) places() []place {
-	list := []place{{"", Directory(h.Directory)}}
+func (h Host) stores() []namedStore {
+	list := []namedStore{{"", Directory(h.Directory)}}
 	for _, s := range h.Stores {
-		list = append(list, place{s.Called, s})
+		list = append(list, namedStore{s.Called, s})
 	}
 	return list
 }
@@ -34,10 +34,10 @@ func (h Host) places() []place {
 // back the marker Secret. It records the result in the backup's metadata. Recently tested stores are skipped unless all
 // is true, in which case it is also an error if there is no backup to test.
 func (h Host) Test(ctx context.Context, all bool) error {
-	return h.alone(ctx, func(ctx context.Context) error {
+	return h.withLockIfAvailable(ctx, func(ctx context.Context) error {
 		var failed []error
 		tested := false
-		for _, p := range h.places() {
+		for _, p := range h.stores() {
 			found, err := h.testNewest(ctx, p, all)
 			tested, failed = tested || found, append(failed, err)
 		}
@@ -54,13 +54,13 @@ func (h Host) Test(ctx context.Context, all bool) error {
 
 // withLockIfAvailable calls do while holding the cluster-wide backup lock. If etcd has no quorum, it calls do without
 // the lock: a cluster that is down takes no backups, and testing its backups is then most important.
-func (h Host) alone(ctx context.Context, do func(ctx context.Context) error) error {
+func (h Host) withLockIfAvailable(ctx context.Context, do func(ctx context.Context) error) error {
 	config, err := h.Etcd.credentials()
 	if err != nil {
 		return err
 	}
 	members, _ := h.Etcd.members(ctx, config)
-	if can := led(members); len(can) > 0 {
+	if can := votersWithLeader(members); len(can) > 0 {
 		return etcd.Locked(ctx, config, can[0].URL, lockKey, h.Settings.Host, do)
 	}
 	return do(ctx)
@@ -72,12 +72,12 @@ type BadError struct{ error }
 func (e BadError) Unwrap() error { return e.error }
 
 // inconclusiveError reports that a test could not be carried out. The backup may still be good.
-type hinderedError struct{ error }
+type inconclusiveError struct{ error }
 
-func (e hinderedError) Unwrap() error { return e.error }
+func (e inconclusiveError) Unwrap() error { return e.error }
 
 // testNewest tests the newest backup in a store, if there is one.
-func (h Host) testNewest(ctx context.Context, p place, always bool) (tested bool, err error) {
+func (h Host) testNewest(ctx context.Context, p namedStore, always bool) (tested bool, err error) {
 	found, err := h.selectable(ctx, p)
 	if err != nil {
 		return false, err
@@ -95,19 +95,19 @@ func (h Host) testNewest(ctx context.Context, p place, always bool) (tested bool
 }
 
 // testOne tests one backup and records the result.
-func (h Host) testOne(ctx context.Context, p place, i Info) error {
+func (h Host) testOne(ctx context.Context, p namedStore, i Info) error {
 	from := p.name
 	if from == "" {
 		from = h.Directory
 	}
 	h.say("testing %s from %s", i.Name, from)
-	objects, err := h.drill(ctx, p, i)
+	objects, err := h.testRestore(ctx, p, i)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted test is inconclusive
 	}
 	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host, Objects: int(objects)}
 	var noted error
-	if errors.As(err, &hinderedError{}) {
+	if errors.As(err, &inconclusiveError{}) {
 		err = fmt.Errorf("backup %s in %s could not be tested: %w", i.Name, from, err)
 	} else {
 		if err != nil {
@@ -117,12 +117,12 @@ func (h Host) testOne(ctx context.Context, p place, i Info) error {
 		noted = h.noteTest(ctx, p, i, test)
 	}
 	return errors.Join(err, noted,
-		h.remember(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: i.Name}.failed(err) }))
+		h.updateRecord(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: i.Name}.failed(err) }))
 }
 
 // testRestore starts a temporary cluster from a backup, checks the marker and returns the number of objects.
-func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err error) {
-	past, err := h.revive(ctx, p, i)
+func (h Host) testRestore(ctx context.Context, p namedStore, i Info) (objects int64, err error) {
+	past, err := h.startPast(ctx, p, i)
 	if err != nil {
 		return 0, err
 	}
@@ -130,7 +130,7 @@ func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err er
 	if i.Marker == "" {
 		return past.Objects, nil // the API server was unavailable during the backup
 	}
-	switch found, err := marked(ctx, past.client); {
+	switch found, err := readMarker(ctx, past.client); {
 	case err != nil:
 		return past.Objects, fmt.Errorf("reading the marker Secret written before the backup: %w", err)
 	case found != i.Marker:
@@ -141,12 +141,12 @@ func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err er
 
 // findBackup finds a backup by name in the given store or, if store is empty, in the host's own directory. It rejects a
 // backup with an invalid signature.
-func (h Host) named(ctx context.Context, store, name string) (place, Info, error) {
+func (h Host) findBackup(ctx context.Context, store, name string) (namedStore, Info, error) {
 	trust, err := h.trust()
 	if err != nil {
-		return place{}, Info{}, err
+		return namedStore{}, Info{}, err
 	}
-	for _, p := range h.places() {
+	for _, p := range h.stores() {
 		if p.name != store {
 			continue
 		}
@@ -162,14 +162,14 @@ func (h Host) named(ctx context.Context, store, name string) (place, Info, error
 		}
 		return p, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
 	}
-	return place{}, Info{}, fmt.Errorf("host %s has no store named %s; run \"kubewright apply\" to update its settings from the cluster file",
+	return namedStore{}, Info{}, fmt.Errorf("host %s has no store named %s; run \"kubewright apply\" to update its settings from the cluster file",
 		h.Settings.Host, store)
 }
 
 // TestNamed tests the named backup.
 func (h Host) TestNamed(ctx context.Context, store, name string) error {
-	return h.alone(ctx, func(ctx context.Context) error { // the lock keeps it from being pruned
-		p, i, err := h.named(ctx, store, name)
+	return h.withLockIfAvailable(ctx, func(ctx context.Context) error { // the lock keeps it from being pruned
+		p, i, err := h.findBackup(ctx, store, name)
 		if err != nil {
 			return err
 		}
@@ -179,16 +179,16 @@ func (h Host) TestNamed(ctx context.Context, store, name string) error {
 
 // OpenNamed starts a temporary cluster from the named backup.
 func (h Host) OpenNamed(ctx context.Context, store, name string) (*Past, error) {
-	p, i, err := h.named(ctx, store, name)
+	p, i, err := h.findBackup(ctx, store, name)
 	if err != nil {
 		return nil, err
 	}
-	return h.revive(ctx, p, i)
+	return h.startPast(ctx, p, i)
 }
 
 // File opens the named backup without decrypting it.
 func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, error) {
-	p, _, err := h.named(ctx, store, name)
+	p, _, err := h.findBackup(ctx, store, name)
 	if err != nil {
 		return nil, err
 	}
@@ -196,8 +196,8 @@ func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, erro
 }
 
 // startPast decrypts a backup with the cluster's own key and starts a temporary cluster from it on this host.
-func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
-	own, err := h.own()
+func (h Host) startPast(ctx context.Context, p namedStore, i Info) (*Past, error) {
+	own, err := h.clusterKey()
 	if err != nil {
 		return nil, err
 	}
@@ -207,12 +207,12 @@ func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 	}
 	r, err := p.Open(ctx, i.Name)
 	if err != nil {
-		return nil, hinderedError{err}
+		return nil, inconclusiveError{err}
 	}
 	defer func() { _ = r.Close() }()
-	came := &arriving{from: r}
+	download := &failureTracker{from: r}
 	past, err := func() (*Past, error) {
-		a, err := Open(came, own)
+		a, err := Open(download, own)
 		if err != nil {
 			return nil, err
 		}
@@ -224,21 +224,21 @@ func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 		if warning != "" {
 			h.say("Warning: %s", warning)
 		}
-		return revive(ctx, a, h.Directory, h.say)
+		return startPast(ctx, a, h.Directory, h.say)
 	}()
-	if err != nil && came.failed {
-		err = hinderedError{err} // the download failed, so the backup may be intact
+	if err != nil && download.failed {
+		err = inconclusiveError{err} // the download failed, so the backup may be intact
 	}
 	return past, err
 }
 
 // failureTracker is a reader that records whether any read failed.
-type arriving struct {
+type failureTracker struct {
 	from   io.Reader
 	failed bool
 }
 
-func (a *arriving) Read(b []byte) (int, error) {
+func (a *failureTracker) Read(b []byte) (int, error) {
 	n, err := a.from.Read(b)
 	a.failed = a.failed || err != nil && !errors.Is(err, io.EOF)
 	return n, err

@@ -64,7 +64,7 @@ func InvalidSignature(name string) error {
 // Removing the signature gains a forger nothing: an unsigned backup must contain the cluster's own secret key, from
 // which the trusted signer is derived.
 func (t Trust) Check(a *Archive) (warning string, err error) {
-	if err := complete(a.Info, a.Files); err != nil {
+	if err := checkComplete(a.Info, a.Files); err != nil {
 		return "", fmt.Errorf("backup %s rejected: %w", a.Name, err)
 	}
 	switch origin := a.Origin(); {
@@ -112,7 +112,7 @@ func (a *Archive) Origin() Signer {
 }
 
 // checkComplete returns an error if a backup lacks the cluster ID or a CA. A restore compares both with the hosts.
-func complete(i Info, files map[string]File) error {
+func checkComplete(i Info, files map[string]File) error {
 	if i.ClusterID == "" {
 		return errors.New("it has no cluster ID")
 	}

@@ -49,8 +49,8 @@ func (o origin) files() []File {
 // infoAt returns the metadata of a backup taken the given number of hours after a fixed start time.
 func infoAt(hour int) Info {
 	at := time.Date(2026, 12, 20, 13+hour, 0, 0, 0, time.UTC)
-	return Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod", ClusterID: "id", Time: at, Host: "m1",
-		Revision: int64(100 + hour), State: int64(len(snapshotOf(1))), Keys: Keys{Directory: "/pki"}}
+	return Info{Format: Format, Name: backupName("prod", "m1", at), Cluster: "prod", ClusterID: "id", Time: at, Host: "m1",
+		Revision: int64(100 + hour), State: int64(len(fakeSnapshot(1))), Keys: Keys{Directory: "/pki"}}
 }
 
 // backup returns a backup written by o and encrypted to the key of to, which may be the same cluster.
@@ -62,7 +62,7 @@ func (o origin) backup(t *testing.T, to origin, i Info, signed bool) (Info, []by
 	}
 	var b bytes.Buffer
 	if err := write(&b, []age.Recipient{to.identity.Recipient()}, i, o.files(),
-		bytes.NewReader(snapshotOf(1))); err != nil {
+		bytes.NewReader(fakeSnapshot(1))); err != nil {
 		t.Fatal(err)
 	}
 	if signed {
@@ -116,7 +116,7 @@ func TestOriginOfArchives(t *testing.T) {
 		return content
 	}
 	genuine, trusted := of(ours, true, nil), []Signer{ours.key.Signer()}
-	otherState := snapshotOf(2)[:databasePageSize]
+	otherState := fakeSnapshot(2)[:databasePageSize]
 	sum := sha256.Sum256(otherState)
 	otherState = append(otherState, sum[:]...)
 	for name, c := range map[string]struct {
@@ -138,7 +138,7 @@ func TestOriginOfArchives(t *testing.T) {
 			"does not match"},
 		"altered revision": {ours.edit(t, genuine, []byte(`"revision":100`), []byte(`"revision":999`)), trusted, "",
 			"does not match"},
-		"altered snapshot": {ours.edit(t, genuine, snapshotOf(1), otherState), trusted, "", "does not match"},
+		"altered snapshot": {ours.edit(t, genuine, fakeSnapshot(1), otherState), trusted, "", "does not match"},
 	} {
 		keys := KeyFile{Identities: []age.Identity{ours.identity}, Signers: c.signers}
 		_, warning, err := keys.Verify(bytes.NewReader(c.content))
@@ -196,7 +196,7 @@ func TestStoredBackupsOpen(t *testing.T) {
 			"an old key file":    {noError(ParseKeyFile(oldKey)), "cannot be verified"},
 			"old key file, host": {noError(noError(ParseKeyFile(oldKey)).WithClusterKey(clusterKey)), c.warning},
 		} {
-			_, warning, err := k.keys.Verify(bytes.NewReader(file(dir + "/" + testName + backupEnd)))
+			_, warning, err := k.keys.Verify(bytes.NewReader(file(dir + "/" + testName + backupSuffix)))
 			wantText(t, dir+" with "+name+": error", errorText(err), "")
 			wantText(t, dir+" with "+name+": warning", warning, k.warning)
 		}
@@ -228,7 +228,7 @@ func (o origin) host(t *testing.T) Host {
 
 func (d Directory) add(t *testing.T, i Info, content []byte) {
 	t.Helper()
-	if err := errors.Join(os.WriteFile(d.file(i.Name, backupEnd), content, 0o600), d.Note(t.Context(), i)); err != nil {
+	if err := errors.Join(os.WriteFile(d.file(i.Name, backupSuffix), content, 0o600), d.Note(t.Context(), i)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -240,10 +240,10 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 		h.Signing = signing
 		d, i := Directory(h.Directory), infoAt(0)
 		i.Keys = h.Keys
-		if err := h.write(t.Context(), &i, bytes.NewReader(snapshotOf(1))); err != nil {
+		if err := h.write(t.Context(), &i, bytes.NewReader(fakeSnapshot(1))); err != nil {
 			t.Fatal(err)
 		}
-		a, _, err := read(noError(os.ReadFile(d.file(i.Name, backupEnd))), ours.identity)
+		a, _, err := read(noError(os.ReadFile(d.file(i.Name, backupSuffix))), ours.identity)
 		if err != nil || (a.Signer == ours.key.Signer()) != signing {
 			t.Fatalf("signing %v: the archive is %+v, %v", signing, a, err)
 		}
@@ -272,7 +272,7 @@ func TestHostRefusesForgedBackups(t *testing.T) {
 	add("it has no signature", i, content)
 	_, content = other.backup(t, ours, infoAt(2), true)
 	add("its signature is by", infoAt(2), content)
-	if tested, err := h.testNewest(t.Context(), place{"", d}, true); tested || err != nil {
+	if tested, err := h.testNewest(t.Context(), namedStore{"", d}, true); tested || err != nil {
 		t.Errorf("the timer selects a forged backup: %v", err)
 	}
 	_, content = other.backup(t, ours, infoAt(3), false)
@@ -338,7 +338,7 @@ func TestForgedMetadataPreventsNoCopy(t *testing.T) {
 	i, content := ours.backup(t, ours, infoAt(0), true)
 	Directory(h.Directory).add(t, i, content)
 	store, forged := remoteStore{Directory(t.TempDir())}, infoAt(0)
-	forged.Host, forged.Name = "m2", nameOf("prod", "m2", forged.Time)
+	forged.Host, forged.Name = "m2", backupName("prod", "m2", forged.Time)
 	store.add(t, forged, nil)
 	if made, err := h.copyTo(t.Context(), store, i); !made || err != nil {
 		t.Errorf("the backup is not copied: %v", err)

@@ -90,12 +90,12 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
-		Optional: optionalOf(index.Annotations),
+		Optional: optionalComponents(index.Annotations),
 	}
-	if err := printable(b.Optional...); err != nil {
+	if err := checkPrintable(b.Optional...); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
-	if !versionForm.MatchString(b.Kubernetes) || !platformForm.MatchString(b.Platform) {
+	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {
 		return nil, fmt.Errorf("index %s is not a bundle: invalid Kubernetes version %q or platform %q", d.Digest, b.Kubernetes,
 			b.Platform)
 	}
@@ -113,7 +113,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 }
 
 // optionalComponents returns the optional components listed in a bundle's annotations.
-func optionalOf(annotations map[string]string) []string {
+func optionalComponents(annotations map[string]string) []string {
 	if names := annotations[OptionalAnnotation]; names != "" {
 		return strings.Split(names, ",")
 	}
@@ -137,7 +137,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	if d.Platform != nil {
 		p.Platform = d.Platform.String()
 	}
-	if err := printable(p.Name, p.Component, p.Version, p.Revision, p.Licences, p.Source, p.Sum, p.Choice, p.KubeadmTag,
+	if err := checkPrintable(p.Name, p.Component, p.Version, p.Revision, p.Licences, p.Source, p.Sum, p.Choice, p.KubeadmTag,
 		p.Platform, p.Verified); err != nil {
 		return p, err
 	}
@@ -179,9 +179,9 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 // Patterns that bundle metadata must match. Bundles may come from third parties, and their metadata is printed to
 // terminals and used in file names.
 var (
-	versionForm  = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9a-z.]+)?$`)
-	platformForm = regexp.MustCompile(`^[a-z0-9]+/[a-z0-9]+(/[a-z0-9]+)?$`)
-	commandForm  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+	versionPattern  = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9a-z.]+)?$`)
+	platformPattern = regexp.MustCompile(`^[a-z0-9]+/[a-z0-9]+(/[a-z0-9]+)?$`)
+	commandPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 )
 
 // Content returns a digest that identifies the unpacked image, regardless of how its layers are compressed.
@@ -197,7 +197,7 @@ func (b Blob) check() error {
 		return fmt.Errorf("%q has no digest", b.Title)
 	}
 	for _, c := range b.Commands {
-		if !commandForm.MatchString(c) {
+		if !commandPattern.MatchString(c) {
 			return fmt.Errorf("invalid command name %q", c)
 		}
 	}
@@ -206,11 +206,11 @@ func (b Blob) check() error {
 			return fmt.Errorf("%q: invalid content digest: %w", b.Title, err)
 		}
 	}
-	return printable(b.Title, b.Version, b.Licences, b.Source)
+	return checkPrintable(b.Title, b.Version, b.Licences, b.Source)
 }
 
 // checkPrintable returns an error if a text contains non-printable characters, such as terminal escape sequences.
-func printable(texts ...string) error {
+func checkPrintable(texts ...string) error {
 	for _, t := range texts {
 		if strings.ContainsFunc(t, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			return fmt.Errorf("%q contains non-printable characters", t)

@@ -22,7 +22,7 @@ import (
 // The output is deterministic. Every blob is verified against its digest while it is copied. If progress is not nil, it
 // is called with the bytes read so far and the total.
 func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, progress func(bytes, total int64)) error {
-	release, err := s.read(ctx)
+	release, err := s.readLock(ctx)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size i
 	}
 	defer f.Close()
 	sum := sha256.New()
-	if err := writeFile(t, "blobs/sha256/"+h.Hex, counting{ctx, io.TeeReader(io.LimitReader(f, size), sum), count},
+	if err := writeFile(t, "blobs/sha256/"+h.Hex, countingReader{ctx, io.TeeReader(io.LimitReader(f, size), sum), count},
 		size); err != nil {
 		return fmt.Errorf("exporting blob %s: %w", h, err)
 	}
@@ -96,7 +96,7 @@ func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size i
 
 // countingReader reports the number of bytes read, stops when its context is done, and wraps read failures in
 // readError.
-type counting struct {
+type countingReader struct {
 	ctx   context.Context
 	r     io.Reader
 	count func(int64)
@@ -107,7 +107,7 @@ type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
-func (c counting) Read(p []byte) (int, error) {
+func (c countingReader) Read(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -76,7 +76,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 	map[v1.Hash]importedBlob, error) {
 	z, err := zstd.NewReader(r)
 	if err != nil {
-		return nil, nil, notExported(err)
+		return nil, nil, notAnExportError(err)
 	}
 	defer z.Close()
 	var read int64
@@ -97,20 +97,20 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
 		case err != nil && index != nil:
-			return nil, nil, cutShort(err)
+			return nil, nil, truncatedError(err)
 		case err != nil:
-			return nil, nil, notExported(err)
+			return nil, nil, notAnExportError(err)
 		case h.Typeflag == tar.TypeDir:
 		case h.Typeflag != tar.TypeReg:
-			return nil, nil, notExported(fmt.Errorf("%q is not a regular file", h.Name))
+			return nil, nil, notAnExportError(fmt.Errorf("%q is not a regular file", h.Name))
 		case path.Clean(h.Name) == layoutFile:
 		case path.Clean(h.Name) == indexFile:
 			if index, err = readIndex(t); err != nil {
-				return nil, nil, notExported(err)
+				return nil, nil, notAnExportError(err)
 			}
 		default:
 			if index == nil {
-				return nil, nil, notExported(fmt.Errorf("%q comes before %s", h.Name, indexFile))
+				return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", h.Name, indexFile))
 			}
 			digest, staged, err := s.importBlob(ctx, h, t, count)
 			if err != nil {
@@ -120,7 +120,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		}
 	}
 	if index == nil || len(bundlesOf(index)) == 0 {
-		return nil, nil, notExported(errors.New("it contains no bundles"))
+		return nil, nil, notAnExportError(errors.New("it contains no bundles"))
 	}
 	return index, blobs, nil
 }
@@ -151,11 +151,11 @@ func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs m
 	return syncDir(filepath.Join(s.dir, "blobs", "sha256"))
 }
 
-func notExported(err error) error {
+func notAnExportError(err error) error {
 	return fmt.Errorf("not a file written by \"kubewright bundle export\": %w", err)
 }
 
-func cutShort(err error) error {
+func truncatedError(err error) error {
 	return fmt.Errorf(
 		"the file is corrupt or truncated: %w; copy it again and rerun the import, which resumes where it stopped", err)
 }
@@ -179,23 +179,23 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 	dir, name := path.Split(path.Clean(h.Name))
 	want, err := v1.NewHash("sha256:" + name)
 	if dir != "blobs/sha256/" || err != nil {
-		return want, false, notExported(fmt.Errorf("it contains %q, which is not a blob", h.Name))
+		return want, false, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", h.Name))
 	}
-	r = counting{ctx, r, count}
+	r = countingReader{ctx, r, count}
 	var got v1.Hash
 	staged = s.Check(want, h.Size) != nil
 	if !staged || s.staging().Check(want, h.Size) == nil {
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
 		got = v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	} else if err = s.checkRoom(h.Size); err == nil {
+	} else if err = s.checkDiskSpace(h.Size); err == nil {
 		got, _, err = s.staging().putAs(r, want)
 	}
 	switch {
 	case ctx.Err() != nil:
 		return want, false, ctx.Err()
 	case errors.As(err, &readError{}):
-		return want, false, cutShort(err)
+		return want, false, truncatedError(err)
 	case err != nil:
 		return want, false, fmt.Errorf("importing blob %s: %w", want, err)
 	case got != want:
@@ -207,7 +207,7 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 }
 
 // checkDiskSpace returns ENOSPC if a blob of the given size does not fit. Checking in advance avoids filling the disk.
-func (s *Store) checkRoom(size int64) error {
+func (s *Store) checkDiskSpace(size int64) error {
 	if free, known := freeBytes(s.unfinished()); known && uint64(size) > free {
 		return fmt.Errorf("%s required: %w", units.BytesSize(float64(size)), syscall.ENOSPC)
 	}

@@ -48,7 +48,7 @@ func TestImportDropsUnreferencedBlobs(t *testing.T) {
 	if _, err := to.Import(t.Context(), file, nil); err != nil {
 		t.Fatal(err)
 	}
-	intact(t, to, "v1.37.1 for linux/amd64")
+	checkStore(t, to, "v1.37.1 for linux/amd64")
 	if u, err := to.Unneeded(); err != nil || !u.Empty() {
 		t.Errorf("the import left %+v, %v", u, err)
 	}
@@ -61,7 +61,7 @@ func TestImportChecksFreeSpaceFirst(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("got %v, want ENOSPC", err)
 	}
-	intact(t, to)
+	checkStore(t, to)
 }
 
 func TestImportResumes(t *testing.T) {

@@ -90,7 +90,7 @@ func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]st
 	if errors.As(err, &NotFoundError{}) {
 		return nil, nil
 	}
-	return optionalOf(d.Annotations), err
+	return optionalComponents(d.Annotations), err
 }
 
 func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.Descriptor, error) {
@@ -240,7 +240,7 @@ func rootIndex(bundles []*Bundle) *v1.IndexManifest {
 
 // readIndex reads index.json and prevents other commands from removing blobs until release is called.
 func (s *Store) readIndex(ctx context.Context) (index *v1.IndexManifest, release func(), err error) {
-	if release, err = s.read(ctx); err != nil {
+	if release, err = s.readLock(ctx); err != nil {
 		return nil, nil, err
 	}
 	if index, err = s.index(); err != nil {

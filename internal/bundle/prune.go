@@ -119,8 +119,8 @@ func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
 // digestsIn returns the values of all "digest" fields in a JSON build record, at any depth.
 func digestsIn(note []byte) []v1.Hash {
 	var found []v1.Hash
-	var look func(v any)
-	look = func(v any) {
+	var visit func(v any)
+	visit = func(v any) {
 		switch v := v.(type) {
 		case map[string]any:
 			for name, value := range v {
@@ -129,17 +129,17 @@ func digestsIn(note []byte) []v1.Hash {
 						found = append(found, h)
 					}
 				}
-				look(value)
+				visit(value)
 			}
 		case []any:
 			for _, value := range v {
-				look(value)
+				visit(value)
 			}
 		}
 	}
 	var v any
 	if json.Unmarshal(note, &v) == nil {
-		look(v)
+		visit(v)
 	}
 	return found
 }

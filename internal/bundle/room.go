@@ -16,21 +16,21 @@ type Place struct{ What, Dir, Elsewhere string }
 
 // ExplainDiskFull extends a "disk full" error with the free space in each place and advice on how to continue. Other
 // errors are returned unchanged.
-func ExplainRoom(err error, needs string, places ...Place) error {
+func ExplainDiskFull(err error, needs string, places ...Place) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	var said strings.Builder
+	var details strings.Builder
 	for _, p := range places {
 		if free, ok := freeBytes(p.Dir); ok {
-			fmt.Fprintf(&said, "\n  %s (%s): %s free; change the location with %s", p.What, p.Dir, units.BytesSize(float64(free)),
+			fmt.Fprintf(&details, "\n  %s (%s): %s free; change the location with %s", p.What, p.Dir, units.BytesSize(float64(free)),
 				p.Elsewhere)
 		}
 	}
 	return fmt.Errorf(
 		"not enough disk space: %w\n%s%s\nFree up disk space and rerun the command, which resumes where it "+
 			"stopped. \"kubewright bundle prune\" may help",
-		err, needs, said.String())
+		err, needs, details.String())
 }
 
 // freeBytes returns the free space on the file system that contains dir, or its nearest existing parent.

@@ -56,7 +56,7 @@ func (s *Store) readSettings(p *Part) error {
 	}
 	for _, flags := range settings.Flags {
 		for _, f := range flags {
-			if err := printable(f.Deprecated); err != nil { // printed to the user's terminal
+			if err := checkPrintable(f.Deprecated); err != nil { // printed to the user's terminal
 				return err
 			}
 		}

@@ -35,7 +35,7 @@ func Open(dir string) (*Store, error) {
 	layout, err := os.ReadFile(filepath.Join(abs, layoutFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if others, err := os.ReadDir(abs); err == nil && len(others) > 0 && !onlyOurs(others) {
+		if others, err := os.ReadDir(abs); err == nil && len(others) > 0 && !onlyStoreFiles(others) {
 			return nil,
 				fmt.Errorf(
 					"%s is not empty and is not an OCI image layout; specify an empty or new directory", abs)
@@ -55,7 +55,7 @@ func Open(dir string) (*Store, error) {
 }
 
 // onlyStoreFiles reports whether all entries are files of a store, possibly one that another process is still creating.
-func onlyOurs(entries []os.DirEntry) bool {
+func onlyStoreFiles(entries []os.DirEntry) bool {
 	for _, e := range entries {
 		switch e.Name() {
 		case "blobs", "unfinished", "builds", layoutFile, indexFile, lockFile, indexLockFile:
@@ -144,7 +144,7 @@ func (s *Store) Add(ctx context.Context) (release func(), err error) {
 
 // readLock takes a shared lock that prevents other commands from removing blobs. A read-only store is read without a
 // lock.
-func (s *Store) read(ctx context.Context) (release func(), err error) {
+func (s *Store) readLock(ctx context.Context) (release func(), err error) {
 	if f, err := os.OpenFile(filepath.Join(s.dir, lockFile), os.O_RDWR, 0); err != nil {
 		return func() {}, nil
 	} else if err := f.Close(); err != nil {

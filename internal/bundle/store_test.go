@@ -123,8 +123,8 @@ func prune(t testing.TB, s *Store, drop ...BundleID) (*Unneeded, error) {
 	return s.Prune(t.Context(), u)
 }
 
-// intact fails the test unless the store passes Verify and contains exactly the named bundles.
-func intact(t testing.TB, s *Store, want ...string) {
+// checkStore fails the test unless the store passes Verify and contains exactly the named bundles.
+func checkStore(t testing.TB, s *Store, want ...string) {
 	t.Helper()
 	if _, err := os.Stat(s.Dir()); err == nil || len(want) > 0 {
 		v, err := s.Verify(context.Background(), nil)
@@ -159,7 +159,7 @@ func TestBundlesAreListedAndFound(t *testing.T) {
 	addBundle(t, s, "v1.37.1", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/arm64")
 	addBundle(t, s, "v1.37.1", "linux/amd64") // replaces the existing bundle
-	intact(t, s, "v1.37.1 for linux/amd64", "v1.37.1 for linux/arm64", "v1.9.10 for linux/amd64")
+	checkStore(t, s, "v1.37.1 for linux/amd64", "v1.37.1 for linux/arm64", "v1.9.10 for linux/amd64")
 
 	b, err := s.Find(t.Context(), "v1.9.10", "")
 	if err != nil {
@@ -258,7 +258,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 			}
 			put(t, s, "shared") // storing the blob again repairs it
 			put(t, s, "of v1.37.1")
-			intact(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
+			checkStore(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 		})
 	}
 
@@ -284,7 +284,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 	if _, err := prune(t, s, BundleID{"v1.36.0", ""}); err != nil {
 		t.Errorf("pruning the damaged bundle itself: %v", err)
 	}
-	intact(t, s, "v1.37.1 for linux/amd64")
+	checkStore(t, s, "v1.37.1 for linux/amd64")
 }
 
 func export(t testing.TB, s *Store, versions ...string) []byte {
@@ -317,11 +317,11 @@ func TestExportAndImport(t *testing.T) {
 	if err != nil || !slices.Equal(names(added), []string{"v1.37.1 for linux/amd64"}) {
 		t.Fatalf("importing: %q, %v", names(added), err)
 	}
-	intact(t, to, "v1.37.1 for linux/amd64")
+	checkStore(t, to, "v1.37.1 for linux/amd64")
 	if _, err := to.Import(t.Context(), bytes.NewReader(export(t, from, "v1.36.0", "v1.37.1")), nil); err != nil {
 		t.Fatal(err)
 	}
-	intact(t, to, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
+	checkStore(t, to, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 	a, err := os.ReadFile(filepath.Join(from.Dir(), indexFile))
 	if err != nil {
 		t.Fatal(err)
@@ -359,11 +359,11 @@ func TestImportOfPartOfAFile(t *testing.T) {
 		if _, err := to.Import(t.Context(), bytes.NewReader(file[:n]), nil); err == nil {
 			t.Fatalf("import succeeded with only %d of %d bytes", n, len(file))
 		}
-		intact(t, to)
+		checkStore(t, to)
 		if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err != nil {
 			t.Fatal(err)
 		}
-		intact(t, to, "v1.37.1 for linux/amd64")
+		checkStore(t, to, "v1.37.1 for linux/amd64")
 		if u, err := to.Unneeded(); err != nil || !u.Empty() {
 			t.Fatalf("after importing %d bytes and then the whole file, leftovers are %+v, %v", n, u, err)
 		}
@@ -459,7 +459,7 @@ func TestImportRefusesWhatIsWrong(t *testing.T) {
 				!strings.Contains(err.Error(), c.says) {
 				t.Errorf("importing: %v", err)
 			}
-			intact(t, to)
+			checkStore(t, to)
 		})
 	}
 }
@@ -525,7 +525,7 @@ func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	if _, err := prune(t, s); err != nil {
 		t.Fatal(err)
 	}
-	intact(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
+	checkStore(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 	if _, err := os.Stat(s.BlobPath(stray)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the stray blob was not removed: %v", err)
 	}
@@ -537,7 +537,7 @@ func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	if _, err := prune(t, s, BundleID{"v1.36.0", ""}); err != nil {
 		t.Fatal(err)
 	}
-	intact(t, s, "v1.37.1 for linux/amd64")
+	checkStore(t, s, "v1.37.1 for linux/amd64")
 	if _, err := os.Stat(s.BlobPath(of36)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the blob of the pruned bundle was not removed: %v", err)
 	}
@@ -587,7 +587,7 @@ func TestManyAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	intact(t, s, want...)
+	checkStore(t, s, want...)
 }
 
 // Entries that other tools add to index.json are reported and preserved.
@@ -655,7 +655,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 	if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err == nil {
 		t.Error("an incomplete file was imported")
 	}
-	intact(t, to)
+	checkStore(t, to)
 }
 
 // Bundle metadata is untrusted and must not be able to inject terminal escapes or file paths.
@@ -744,12 +744,12 @@ func TestPruneMindsWhatChanged(t *testing.T) {
 	if _, err := s.Prune(ctx, found); !errors.Is(err, context.Canceled) {
 		t.Errorf("a cancelled prune: %v", err)
 	}
-	intact(t, s, "v1.36.0 for linux/amd64")
+	checkStore(t, s, "v1.36.0 for linux/amd64")
 	found.drop[0].Digest.Hex = strings.Repeat("0", 64)
 	if _, err := s.Prune(t.Context(), found); err == nil || !strings.Contains(err.Error(), "again since") {
 		t.Errorf("pruning a bundle that was replaced: %v", err)
 	}
-	intact(t, s, "v1.36.0 for linux/amd64")
+	checkStore(t, s, "v1.36.0 for linux/amd64")
 }
 
 func TestCompareVersions(t *testing.T) {

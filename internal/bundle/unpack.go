@@ -22,7 +22,7 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 	if kind != Programs && kind != Packages {
 		return fmt.Errorf("parts of kind %s cannot be unpacked", kind)
 	}
-	release, err := s.read(ctx)
+	release, err := s.readLock(ctx)
 	if err != nil {
 		return err
 	}

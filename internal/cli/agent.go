@@ -29,8 +29,8 @@ func newAgent() *cobra.Command {
 			// The agent detects the end of the session by EOF on standard input, and then finishes the work in
 			// progress. Neither SIGHUP nor a write to the closed connection (SIGPIPE) may kill it meanwhile. The
 			// signals are caught rather than ignored, because child processes would inherit an ignored signal.
-			nobody := make(chan os.Signal, 1)
-			signal.Notify(nobody, syscall.SIGHUP, syscall.SIGPIPE)
+			discarded := make(chan os.Signal, 1)
+			signal.Notify(discarded, syscall.SIGHUP, syscall.SIGPIPE)
 			if err := os.Chdir("/"); err != nil {
 				return err
 			}

@@ -17,7 +17,7 @@ import (
 
 func newApply(components Components) *cobra.Command {
 	f := &clusterFlags{components: components, lockFirst: true}
-	var consent typedName
+	var consent nameConfirmation
 	var full bool
 	c := &cobra.Command{
 		Use:   "apply [FILE]",
@@ -61,7 +61,7 @@ resume.`,
 			if f.force {
 				err = consent.check(c, f.output)
 			} else if !consent.yes && in.saved == nil {
-				err = mayAsk(c, f.output)
+				err = requireInteractive(c, f.output)
 			}
 			if err != nil {
 				return err
@@ -80,7 +80,7 @@ resume.`,
 }
 
 // apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
-func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full bool) error {
+func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation, full bool) error {
 	start := time.Now()
 	w, err := f.open(c, in, "apply")
 	if err != nil {
@@ -88,7 +88,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 	}
 	defer w.Close()
 	if f.force {
-		if err := consent.fits(in.name, w.cluster.Name); err != nil {
+		if err := consent.checkName(in.name, w.cluster.Name); err != nil {
 			w.end(err)
 			return err
 		}
@@ -107,7 +107,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 		if err := showPlan(c, p, full); err != nil {
 			return err
 		}
-		return agree(c, p, consent, in.saved != nil, w.cluster.Name)
+		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)
 	})
 	if err == nil && f.output == "json" {
 		for _, next := range w.ToInstall() {
@@ -127,12 +127,12 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 	if in.saved != nil {
 		file = in.saved.File
 	}
-	return toDoctor(c.Context(), f.output, file, err)
+	return withTroubleshootingHints(c.Context(), f.output, file, err)
 }
 
 // withTroubleshootingHints adds suggested commands to the error of a failed apply: doctor to find the cause, and
 // recover-config to roll back. It adds nothing to JSON output or after an interrupt.
-func toDoctor(ctx context.Context, output, file string, err error) error {
+func withTroubleshootingHints(ctx context.Context, output, file string, err error) error {
 	left, incomplete := errors.AsType[*converge.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
 	pods, network := errors.AsType[*converge.PodNetworkError](err)
@@ -167,7 +167,7 @@ func onlyBlocked(e *converge.IncompleteError) bool {
 
 // confirmPlan asks the user to confirm a plan, unless flags have already confirmed it. A saved plan counts as
 // confirmed, except for the losses that --force accepts.
-func agree(c *cobra.Command, p *plan.Plan, consent typedName, saved bool, cluster string) error {
+func confirmPlan(c *cobra.Command, p *plan.Plan, consent nameConfirmation, saved bool, cluster string) error {
 	switch {
 	case p.Counts().Hosts == 0:
 		return nil

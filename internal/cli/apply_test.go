@@ -38,7 +38,7 @@ func TestApplyWantsConsent(t *testing.T) {
 		{"--force --yes --cluster prod --output xml", "expected text or json"},
 		{"none.yaml --force --yes --cluster prod", "none.yaml"},
 	} {
-		_, err := said(append([]string{"apply"}, strings.Fields(c.args)...)...)
+		_, err := runCLI(append([]string{"apply"}, strings.Fields(c.args)...)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {
 			t.Errorf("%s: %v", c.args, err)
 		}
@@ -67,14 +67,14 @@ func TestToDoctor(t *testing.T) {
 		{"declined", t.Context(), "text", converge.ErrDeclined, false},
 		{"another run holds the locks", t.Context(), "text", &run.BusyError{Host: "cp1"}, false},
 	} {
-		got := toDoctor(c.ctx, c.output, clusterFile, c.err)
+		got := withTroubleshootingHints(c.ctx, c.output, clusterFile, c.err)
 		if !errors.Is(got, c.err) || got != nil &&
 			strings.HasSuffix(got.Error(), "\"kubewright doctor\" looks for the cause") != c.says {
 			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
 	}
 	for file, want := range map[string]string{"prod.yaml": "prod.yaml", "-": "FILE"} {
-		if got := toDoctor(t.Context(), "text", file, incomplete); !strings.HasSuffix(got.Error(),
+		if got := withTroubleshootingHints(t.Context(), "text", file, incomplete); !strings.HasSuffix(got.Error(),
 			"\"kubewright doctor "+want+"\" looks for the cause") {
 			t.Errorf("file %s: got %v", file, got)
 		}
@@ -97,7 +97,7 @@ func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
 		"refused and failed":      {plan: plan.Plan{Problems: refused}, result: failed, doctor: true},
 		"refused and unreachable": {plan: plan.Plan{Problems: refused, Missing: missing}, doctor: true},
 	} {
-		got := toDoctor(t.Context(), "text", clusterFile, &converge.IncompleteError{Plan: &c.plan, Result: c.result})
+		got := withTroubleshootingHints(t.Context(), "text", clusterFile, &converge.IncompleteError{Plan: &c.plan, Result: c.result})
 		if got == nil || strings.Contains(got.Error(), "doctor") != c.doctor {
 			t.Errorf("%s: got %v; want doctor hint: %t", name, got, c.doctor)
 		}
@@ -118,24 +118,24 @@ func TestWayBack(t *testing.T) {
 		{converge.IncompleteError{WayBack: true}, false},
 	} {
 		c.of.Plan = &plan.Plan{}
-		got := toDoctor(t.Context(), "text", "prod.yaml", &c.of)
+		got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &c.of)
 		if strings.Contains(got.Error(), "\"kubewright recover-config --last-healthy prod.yaml\" prints") != c.says {
 			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
-	got := toDoctor(t.Context(), "text", "prod.yaml", &converge.PodNetworkError{Why: "no", WayBack: true})
+	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &converge.PodNetworkError{Why: "no", WayBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
 		t.Errorf("no rollback hint for a broken Pod network: %v", got)
 	}
 }
 
 func TestTypedNameFits(t *testing.T) {
-	for _, n := range []typedName{{}, {yes: true, name: "prod"}} {
-		if err := n.fits("cluster.yaml", "prod"); err != nil {
+	for _, n := range []nameConfirmation{{}, {yes: true, name: "prod"}} {
+		if err := n.checkName("cluster.yaml", "prod"); err != nil {
 			t.Errorf("%+v: %v", n, err)
 		}
 	}
-	err := typedName{yes: true, name: "test"}.fits("cluster.yaml", "prod")
+	err := nameConfirmation{yes: true, name: "test"}.checkName("cluster.yaml", "prod")
 	if exitCode(err) != exitUsage || err.Error() != "the cluster of cluster.yaml is prod, and --cluster says test" {
 		t.Errorf("%v", err)
 	}
@@ -179,7 +179,7 @@ func TestAgree(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		p       *plan.Plan
-		consent typedName
+		consent nameConfirmation
 		saved   bool
 		typed   string
 		asked   string
@@ -188,12 +188,12 @@ func TestAgree(t *testing.T) {
 		{name: "nothing to do", p: nothing},
 		{name: "yes", p: usual, typed: "y", asked: yesNo},
 		{name: "no", p: usual, typed: "prod", asked: yesNo, want: converge.ErrDeclined},
-		{name: "confirmed by flags", p: usual, consent: typedName{yes: true, name: "prod"}},
+		{name: "confirmed by flags", p: usual, consent: nameConfirmation{yes: true, name: "prod"}},
 		{name: "saved", p: usual, saved: true},
 		{name: "overridden: name typed", p: forced, typed: "prod", asked: named},
 		{name: "overridden: yes is not enough", p: forced, typed: "yes", asked: named, want: converge.ErrDeclined},
 		{name: "overridden: empty answer", p: forced, asked: named, want: converge.ErrDeclined},
-		{name: "overridden: confirmed by flags", p: forced, consent: typedName{yes: true, name: "prod"}},
+		{name: "overridden: confirmed by flags", p: forced, consent: nameConfirmation{yes: true, name: "prod"}},
 		{name: "overridden: saved", p: forced, saved: true, typed: "prod", asked: named},
 		{name: "overridden: saved, and yes is not enough", p: forced, saved: true, typed: "y", asked: named,
 			want: converge.ErrDeclined},
@@ -203,7 +203,7 @@ func TestAgree(t *testing.T) {
 			cmd.SetContext(t.Context())
 			cmd.SetIn(terminal(t, c.typed))
 			cmd.SetErr(&out)
-			if err := agree(cmd, c.p, c.consent, c.saved, "prod"); !errors.Is(err, c.want) ||
+			if err := confirmPlan(cmd, c.p, c.consent, c.saved, "prod"); !errors.Is(err, c.want) ||
 				!strings.HasSuffix(out.String(), c.asked) || c.asked == "" && out.Len() > 0 {
 				t.Errorf("prompted %q and returned %v", out.String(), err)
 			}

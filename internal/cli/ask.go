@@ -12,17 +12,17 @@ import (
 )
 
 // terminalInput returns standard input, and reports whether it is a terminal that can answer prompts.
-func person(c *cobra.Command) (*os.File, bool) {
+func terminalInput(c *cobra.Command) (*os.File, bool) {
 	in, ok := c.InOrStdin().(*os.File)
 	return in, ok && term.IsTerminal(int(in.Fd()))
 }
 
 // requireInteractive returns a usage error if the command cannot prompt. Commands call it before they do any work.
-func mayAsk(c *cobra.Command, output string) error {
+func requireInteractive(c *cobra.Command, output string) error {
 	if output == "json" {
 		return usageError{errors.New("cannot prompt with --output json: pass --yes")}
 	}
-	if _, ok := person(c); !ok {
+	if _, ok := terminalInput(c); !ok {
 		return usageError{fmt.Errorf("%w: pass --yes", errNonInteractive)}
 	}
 	return nil
@@ -41,7 +41,7 @@ func ask(c *cobra.Command, question string, declined error) error {
 
 // askFor prompts for one line of input. It returns declined unless consent accepts the answer.
 func askFor(c *cobra.Command, question string, declined error, consent func(answer string) bool) error {
-	in, ok := person(c)
+	in, ok := terminalInput(c)
 	if !ok {
 		return errNonInteractive
 	}

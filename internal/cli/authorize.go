@@ -24,7 +24,7 @@ type authorization struct {
 }
 
 // authorizeConcurrency is the number of hosts that are processed in parallel.
-const authorizeAtOnce = 32
+const authorizeConcurrency = 32
 
 func newAuthorize() *cobra.Command {
 	var f clusterFlags
@@ -58,12 +58,12 @@ Exits with 1 if any host still accepts no key.`,
 			if err != nil {
 				return err
 			}
-			list, err := authorize(c, spec.Hosts, in.dir, f.accept, command)
+			list, err := authorize(c, spec.Hosts, in.dir, f.acceptNewHostKeys, command)
 			if err != nil {
 				return err
 			}
 			failed := slices.ContainsFunc(list, func(a authorization) bool { return a.Error != "" })
-			return f.answer(c, map[string]any{"hosts": list}, !failed, func(w io.Writer) error {
+			return f.printResult(c, map[string]any{"hosts": list}, !failed, func(w io.Writer) error {
 				for _, a := range list {
 					fmt.Fprintln(w, a)
 				}
@@ -93,7 +93,7 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	command string) ([]authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
-	asking := &asking{c: c, view: view}
+	asking := &prompter{c: c, view: view}
 	dialer, err := asking.dialer(dir, accept, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
 	})
@@ -104,7 +104,7 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	passwords := asking.passwords(command)
 	list := make([]authorization, len(hosts))
 	var group errgroup.Group
-	group.SetLimit(authorizeAtOnce)
+	group.SetLimit(authorizeConcurrency)
 	for i, h := range hosts {
 		group.Go(func() error {
 			key, err := dialer.Authorize(c.Context(), converge.SSHTarget(h), passwords)

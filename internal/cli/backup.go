@@ -44,12 +44,12 @@ func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *strin
 }
 
 // withBackups connects to the control plane nodes of a cluster and calls do.
-func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *work) error) error {
+func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *clusterSession) error) error {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {
 		return err
 	}
-	f.planes = true
+	f.onlyControlPlanes = true
 	w, err := f.open(c, in, doing)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func newBackupNow(components Components) *cobra.Command {
 	}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return withBackups(c, f, *file, "backup", func(w *work) error {
+		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
 			start := time.Now()
 			i, uncopied, err := w.TakeBackup(c.Context())
 			if err != nil {
@@ -77,7 +77,7 @@ func newBackupNow(components Components) *cobra.Command {
 			if uncopied != "" {
 				fmt.Fprintln(c.ErrOrStderr(), "Copy failed:", ui.Printable(uncopied))
 			}
-			return f.answer(c, i, uncopied == "", func(out io.Writer) error {
+			return f.printResult(c, i, uncopied == "", func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", i.Name,
 					size(i.State), size(i.Size), ui.Seconds(time.Since(start)))
 				return err
@@ -96,7 +96,7 @@ func newBackupList(components Components) *cobra.Command {
 	}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return withBackups(c, f, *file, "backup list", func(w *work) error {
+		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
 			all, unreachable := w.Backups(c.Context())
 			w.Close()
 			if all == nil {
@@ -105,7 +105,7 @@ func newBackupList(components Components) *cobra.Command {
 			for _, why := range unreachable {
 				fmt.Fprintln(c.ErrOrStderr(), "Could not list:", ui.Printable(why))
 			}
-			return f.answer(c, all, len(unreachable) == 0,
+			return f.printResult(c, all, len(unreachable) == 0,
 				func(out io.Writer) error { return showBackups(out, all, time.Now()) })
 		})
 	}
@@ -155,13 +155,13 @@ func newBackupShow(components Components) *cobra.Command {
 		Args: cobra.MaximumNArgs(1), Example: "  kubewright backup show"}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return withBackups(c, f, *file, "backup show", func(w *work) error {
+		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
 			k, err := w.Backup(c.Context(), orNewest(args))
 			if err != nil {
 				return err
 			}
 			w.Close()
-			return f.answer(c, k, true, func(out io.Writer) error { return showBackup(out, k) })
+			return f.printResult(c, k, true, func(out io.Writer) error { return showBackup(out, k) })
 		})
 	}
 	return c
@@ -217,7 +217,7 @@ that it is intact.`,
 	f, file := backupFlags(c, components)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return withBackups(c, f, *file, "backup test", func(w *work) error {
+		return withBackups(c, f, *file, "backup test", func(w *clusterSession) error {
 			start := time.Now()
 			if *identity != "" {
 				i, warnings, err := tryIdentity(c.Context(), w, orNewest(args), *identity)
@@ -228,7 +228,7 @@ that it is intact.`,
 				for _, warning := range warnings {
 					fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
 				}
-				return f.answer(c, i, true, func(out io.Writer) error {
+				return f.printResult(c, i, true, func(out io.Writer) error {
 					_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
 						*identity, i.Name, size(i.State))
 					return err
@@ -242,7 +242,7 @@ that it is intact.`,
 				return err
 			}
 			w.Close()
-			return f.answer(c, struct{}{}, true, func(out io.Writer) error {
+			return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))
 				return err
 			})

@@ -26,7 +26,7 @@ func newBackupGet(components Components) *cobra.Command {
 	f, file := backupFlags(c, components)
 	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return withBackups(c, f, *file, "backup get", func(w *work) error {
+		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
 			k, err := w.Backup(c.Context(), orNewest(args))
 			if err != nil {
 				return err
@@ -39,7 +39,7 @@ func newBackupGet(components Components) *cobra.Command {
 			if k.Verdict != backup.Verified {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: backup %s is %s\n", k.Name, k.Verdict)
 			}
-			return f.answer(c, i, true, func(out io.Writer) error {
+			return f.printResult(c, i, true, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, size(i.Size))
 				return err
 			})
@@ -49,7 +49,7 @@ func newBackupGet(components Components) *cobra.Command {
 }
 
 // fetch downloads a backup to path. The file appears only when it is complete.
-func fetch(ctx context.Context, w *work, k converge.KeptBackup, path string) error {
+func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path string) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
 	if err != nil {
@@ -66,7 +66,7 @@ func fetch(ctx context.Context, w *work, k converge.KeptBackup, path string) err
 }
 
 // withDownloadedBackup downloads a backup into a temporary file, which exists while use runs.
-func fetched(ctx context.Context, w *work, k converge.KeptBackup, use func(path string) error) error {
+func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.KeptBackup, use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func fetched(ctx context.Context, w *work, k converge.KeptBackup, use func(path 
 
 // tryIdentity opens a backup on the workstation with the user's key file, and reads all of it. It also checks that the
 // key file alone can verify the backup, as it must when no control plane is left.
-func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.Info, warnings []string, err error) {
+func tryIdentity(ctx context.Context, w *clusterSession, name, identity string) (i backup.Info, warnings []string, err error) {
 	keys, err := readKeyFile(identity)
 	if err != nil {
 		return i, nil, err
@@ -90,7 +90,7 @@ func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.
 	if err != nil {
 		return i, nil, err
 	}
-	err = fetched(ctx, w, k, func(path string) error {
+	err = withDownloadedBackup(ctx, w, k, func(path string) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return err

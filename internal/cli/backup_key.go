@@ -86,7 +86,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	if _, err := backup.ParseKeyFile(content); err != nil {
 		return usageError{fmt.Errorf("%s: %w", path, err)}
 	}
-	return withBackups(c, f, file, "backup key", func(w *work) error {
+	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
 		signer, err := w.BackupSigner(c.Context())
 		if err != nil {
 			return err

@@ -46,7 +46,7 @@ To restore a single object, use "kubewright backup recover".`,
 			}
 			command = []string{shell}
 		}
-		return withBackups(c, f, *file, "backup open", func(w *work) error {
+		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
 			return w.OpenBackup(c.Context(), orNewest(args), func(name string, kubeconfig []byte) error {
 				w.view.Pause()
 				defer w.view.Resume()

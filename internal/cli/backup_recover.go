@@ -33,7 +33,7 @@ requests its original volume; whether that volume still exists depends on your s
 		if !ok || kind == "" || name == "" {
 			return usageError{errors.New("expected KIND/NAME, such as deployment/web")}
 		}
-		return withBackups(c, f, *file, "backup recover", func(w *work) error {
+		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
 			made, err := w.Recover(c.Context(), *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
 				Namespace: *namespace})
 			if len(made) == 0 && err != nil {
@@ -43,7 +43,7 @@ requests its original volume; whether that volume still exists depends on your s
 			if err != nil {
 				fmt.Fprintln(c.ErrOrStderr(), "Some objects were not restored:", ui.Printable(err.Error()))
 			}
-			return f.answer(c, made, err == nil, func(out io.Writer) error {
+			return f.printResult(c, made, err == nil, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Restored %s.\n", strings.Join(made, ", "))
 				return err
 			})

@@ -90,7 +90,7 @@ func platformFlag(c *cobra.Command, platform *string) {
 }
 
 // withVersionPrefix adds the leading "v" to a Kubernetes version if it is missing.
-func version(s string) string {
+func withVersionPrefix(s string) string {
 	if s == "" || strings.HasPrefix(s, "v") {
 		return s
 	}

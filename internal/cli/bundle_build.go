@@ -42,7 +42,7 @@ version keep them until you pass --without.`,
 			if err != nil {
 				return err
 			}
-			o.Kubernetes = version(o.Kubernetes)
+			o.Kubernetes = withVersionPrefix(o.Kubernetes)
 			line := newStatusLine(c.ErrOrStderr())
 			o.Progress = buildProgress(line)
 			start := time.Now()

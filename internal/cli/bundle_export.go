@@ -60,7 +60,7 @@ Content shared by several bundles is written once. The file appears only when it
 			})
 			line.end()
 			if err != nil {
-				return bundle.ExplainRoom(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
+				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
 					Elsewhere: "--file"})
 			}
 			if file == "-" {

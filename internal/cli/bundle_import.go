@@ -47,7 +47,7 @@ printed.`,
 			})
 			line.end()
 			if err != nil {
-				return bundle.ExplainRoom(err, "", bundle.Place{What: "the store", Dir: store.Dir(),
+				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(),
 					Elsewhere: "--store"})
 			}
 			if f.output == "json" {

@@ -29,7 +29,7 @@ that command to finish.`,
 			}
 			var drop []bundle.BundleID
 			for _, v := range versions {
-				drop = append(drop, bundle.BundleID{Kubernetes: version(v), Platform: platform})
+				drop = append(drop, bundle.BundleID{Kubernetes: withVersionPrefix(v), Platform: platform})
 			}
 			found, err := store.Unneeded(drop...)
 			if err != nil {

@@ -38,7 +38,7 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 			if err != nil {
 				return err
 			}
-			o.Kubernetes, o.PackagesFrom = version(o.Kubernetes), version(o.PackagesFrom)
+			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
 			line, start := newStatusLine(c.ErrOrStderr()), time.Now()
 			o.Status = func(s pull.Status) {
 				line.set(func() string { return "downloaded " + size(s.Received()) })

@@ -25,7 +25,7 @@ type pushFlags struct {
 }
 
 func newBundlePush(common *bundleFlags) *cobra.Command {
-	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{planes: true}}
+	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{onlyControlPlanes: true}}
 	c := &cobra.Command{
 		Use:   "push [HOST/PROJECT]",
 		Short: "Copy the images of a bundle to a registry",
@@ -69,7 +69,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	b, err := f.hosts.find(c.Context(), store, version(f.kubernetes), nil)
+	b, err := f.hosts.find(c.Context(), store, withVersionPrefix(f.kubernetes), nil)
 	if err != nil {
 		return err
 	}

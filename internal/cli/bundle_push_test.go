@@ -15,7 +15,7 @@ func TestPushToAnotherRegistry(t *testing.T) {
 		"--save-ca a":   "are for the cluster's registry",
 		"--username a":  "need each other",
 	} {
-		_, err := said(strings.Fields("bundle push 127.0.0.1:1/project --store store " + flags)...)
+		_, err := runCLI(strings.Fields("bundle push 127.0.0.1:1/project --store store " + flags)...)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %q: %v; want %q", flags, err, want)
 		}

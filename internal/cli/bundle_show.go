@@ -46,7 +46,7 @@ it also lists every blob and the reason for each version.`,
 // findBundle returns the bundle whose version is given in args, or else the newest bundle.
 func findBundle(ctx context.Context, store *bundle.Store, args []string, platform string) (*bundle.Bundle, error) {
 	if len(args) > 0 {
-		return store.Find(ctx, version(args[0]), platform)
+		return store.Find(ctx, withVersionPrefix(args[0]), platform)
 	}
 	list, err := store.List(ctx)
 	if err != nil {

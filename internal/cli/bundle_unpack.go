@@ -32,7 +32,7 @@ not manage. To extract images, use any tool that reads OCI image layouts.`,
 			if kind != bundle.Programs && kind != bundle.Packages {
 				return usageError{fmt.Errorf("%q: expected programs or packages", args[1])}
 			}
-			b, err := store.Find(c.Context(), version(args[0]), platform)
+			b, err := store.Find(c.Context(), withVersionPrefix(args[0]), platform)
 			if err != nil {
 				return err
 			}

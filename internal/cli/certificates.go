@@ -40,18 +40,18 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			if err != nil {
 				return err
 			}
-			f.planes = f.only != "" // the key status comes from control plane nodes
+			f.onlyControlPlanes = f.onlyHost != "" // the key status comes from control plane nodes
 			w, err := f.open(c, in, "certificates")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
-			list, err := w.Certificates(c.Context(), f.only)
+			list, err := w.Certificates(c.Context(), f.onlyHost)
 			if err != nil {
 				return err
 			}
 			w.Close()
-			return f.answer(c, list, list.Healthy, func(out io.Writer) error {
+			return f.printResult(c, list, list.Healthy, func(out io.Writer) error {
 				_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
 				return err
 			})
@@ -59,7 +59,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().StringVar(&f.only, "host", "", "list only the certificates of this host")
+	c.Flags().StringVar(&f.onlyHost, "host", "", "list only the certificates of this host")
 	c.AddCommand(newCertificatesRotate(components), newCertificatesDistrust(components),
 		newCertificatesForget(components))
 	return c
@@ -195,5 +195,5 @@ func certificateProblems(list converge.CertificateList) string {
 
 // paragraph wraps text at 80 columns and indents the continuation lines.
 func paragraph(text string) string {
-	return strings.ReplaceAll(folded(text, helpColumns-2), "\n", "\n  ") + "\n"
+	return strings.ReplaceAll(reflow(text, helpColumns-2), "\n", "\n  ") + "\n"
 }

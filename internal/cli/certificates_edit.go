@@ -36,7 +36,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			return usageError{err}
 		}
 		return e.edit(c, func(in input) ([]byte, error) {
-			f := clusterFlags{accept: e.f.accept, sudoCommand: e.f.sudoCommand, planes: true}
+			f := clusterFlags{acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand, onlyControlPlanes: true}
 			w, err := f.open(c, in, "certificates")
 			if err != nil {
 				return nil, err
@@ -71,7 +71,7 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 		}
 	}
 	named := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(cas, ", ")+"; may be repeated")
-	_ = c.RegisterFlagCompletionFunc("ca", offer(true, only(cas...))) // cannot fail: the flag exists
+	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(cas...))) // cannot fail: the flag exists
 	return func() (names []rotation.Name, _ error) {
 		for _, ca := range *named {
 			if !slices.Contains(cas, ca) {

@@ -50,7 +50,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 		}
 	}
 	text := keyTable(list) + certificateTable(list) + certificateProblems(list)
-	sameText(t, "certificates.golden", text)
+	compareGolden(t, "certificates.golden", text)
 	for line := range strings.SplitSeq(text, "\n") {
 		if len(line) > 80 {
 			t.Errorf("too wide: %s", line)
@@ -119,7 +119,7 @@ func TestCertificatesUsage(t *testing.T) {
 		"rotate --all --yes": "--yes is for --apply", "rotate --encryption -f none.yaml": "none.yaml",
 		"distrust --encryption": "unknown flag", "forget --ca etcd": "one of kubernetes, front-proxy",
 	} {
-		if _, err := said(strings.Fields("certs " + args)...); exitCode(err) != exitUsage ||
+		if _, err := runCLI(strings.Fields("certs " + args)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)
 		}

@@ -56,7 +56,7 @@ value, message, remedy). An outcome is pass, warn, fail or unknown.`,
 				return err
 			}
 			w.Close()
-			return f.answer(c, s, s.Ready, func(out io.Writer) error { return showChecks(out, s) })
+			return f.printResult(c, s, s.Ready, func(out io.Writer) error { return showChecks(out, s) })
 		},
 	}
 	f.add(c, "o")
@@ -93,11 +93,11 @@ func showChecks(out io.Writer, s converge.Checks) error {
 			n[c.Outcome]++
 		}
 		for _, c := range list {
-			if c.Value != "" && c.Outcome == outcomeOf(n) { // only hosts with the row's outcome
+			if c.Value != "" && c.Outcome == worstOutcome(n) { // only hosts with the row's outcome
 				values = append(values, c)
 			}
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", titleOf(name), outcomeOf(n), hostsOf(list), found(values))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", titleOf(name), worstOutcome(n), hostsColumn(list), measuredValue(values))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -107,7 +107,7 @@ func showChecks(out io.Writer, s converge.Checks) error {
 		outcome converge.Outcome
 		title   string
 	}{{converge.Warn, "Warnings:"}, {converge.NotChecked, "Unknown:"}, {converge.Fail, "Failed:"}} {
-		list := alike(s.Checks, group.outcome)
+		list := groupChecks(s.Checks, group.outcome)
 		if len(list) == 0 {
 			continue
 		}
@@ -130,7 +130,7 @@ func showChecks(out io.Writer, s converge.Checks) error {
 }
 
 // worstOutcome returns the worst outcome that has a nonzero count.
-func outcomeOf(n map[converge.Outcome]int) converge.Outcome {
+func worstOutcome(n map[converge.Outcome]int) converge.Outcome {
 	for _, o := range []converge.Outcome{converge.Fail, converge.NotChecked, converge.Warn} {
 		if n[o] > 0 {
 			return o
@@ -139,7 +139,7 @@ func outcomeOf(n map[converge.Outcome]int) converge.Outcome {
 	return converge.Pass
 }
 
-func hostsOf(list []converge.Check) string {
+func hostsColumn(list []converge.Check) string {
 	hosts := map[string]bool{}
 	for _, c := range list {
 		if c.Host != "" {
@@ -159,7 +159,7 @@ func hostsOf(list []converge.Check) string {
 
 // measuredValue formats the value that the checks measured. If the hosts differ, it returns the worst value and its
 // host.
-func found(list []converge.Check) string {
+func measuredValue(list []converge.Check) string {
 	if len(list) == 0 {
 		return "-"
 	}
@@ -172,7 +172,7 @@ func found(list []converge.Check) string {
 
 // groupChecks converts the checks with outcome o to findings. Checks with the same message become one finding for all
 // their hosts. Of checks that differ only in a measured value, the worst is reported.
-func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
+func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
 	type kind struct{ name, message, fix string }
 	byKind := map[kind][]converge.Check{}
 	var order []kind
@@ -193,7 +193,7 @@ func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 	for _, k := range order {
 		checks := byKind[k]
 		if k.message != "" || len(checks) == 1 {
-			list = append(list, plan.Finding{Host: names(checks), Message: checks[0].Message, Remedy: k.fix})
+			list = append(list, plan.Finding{Host: checkedHostNames(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}
 		// Report the worst host in full, and only name the others.
@@ -206,14 +206,14 @@ func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 		if others := slices.DeleteFunc(slices.Clone(checks), func(c converge.Check) bool {
 			return c.Host == worst.Host
 		}); len(others) > 0 {
-			list[len(list)-1].Message += ". Also affected, less severely: " + names(others)
+			list[len(list)-1].Message += ". Also affected, less severely: " + checkedHostNames(others)
 		}
 	}
 	return list
 }
 
 // checkedHostNames returns a comma-separated list of the checks' hosts, truncated if it is long.
-func names(checks []converge.Check) string {
+func checkedHostNames(checks []converge.Check) string {
 	var names []string
 	for _, c := range checks {
 		if c.Host != "" && !slices.Contains(names, c.Host) {

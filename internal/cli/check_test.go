@@ -16,12 +16,12 @@ func TestShowChecks(t *testing.T) {
 	for _, name := range []string{"well", "warnings", "failures", "no-bundle"} {
 		t.Run(name, func(t *testing.T) {
 			var s converge.Checks
-			kept(t, "check-"+name+".json", &s)
+			readConvergeGolden(t, "check-"+name+".json", &s)
 			var b strings.Builder
 			if err := showChecks(&b, s); err != nil {
 				t.Fatal(err)
 			}
-			sameText(t, "check-"+name+".golden", b.String())
+			compareGolden(t, "check-"+name+".golden", b.String())
 		})
 	}
 }
@@ -30,12 +30,12 @@ func TestShowDiagnosis(t *testing.T) {
 	for _, name := range []string{"well", "one-cause", "many", "not-known", "no-cluster"} {
 		t.Run(name, func(t *testing.T) {
 			var d converge.Diagnosis
-			kept(t, "diagnosis-"+name+".json", &d)
+			readConvergeGolden(t, "diagnosis-"+name+".json", &d)
 			var b strings.Builder
 			if err := showDiagnosis(&b, d); err != nil {
 				t.Fatal(err)
 			}
-			sameText(t, "diagnosis-"+name+".golden", b.String())
+			compareGolden(t, "diagnosis-"+name+".golden", b.String())
 		})
 	}
 }
@@ -50,12 +50,12 @@ func TestWorstIsTold(t *testing.T) {
 		room("a", "little is free in /var", 0.91), room("b", "nothing is free in /", 1),
 		room("b", "little is free in /var/log", 0.95),
 	}
-	got := alike(rooms, converge.Fail)
+	got := groupChecks(rooms, converge.Fail)
 	if len(got) != 2 || got[0].Host != "b" || got[0].Message != "nothing is free in /" ||
 		got[1].Message != "little is free in /var/log. Less badly so on a" {
 		t.Errorf("%+v", got)
 	}
-	if got := alike(rooms[1:], converge.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
+	if got := groupChecks(rooms[1:], converge.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
 		t.Errorf("with one host: %+v", got)
 	}
 }
@@ -68,13 +68,13 @@ func TestAlike(t *testing.T) {
 		all = append(all, converge.Check{Name: "x", Outcome: converge.Warn, Finding: odd},
 			converge.Check{Name: "x", Outcome: converge.Pass, Finding: plan.Finding{Host: h}})
 	}
-	got := alike(all, converge.Warn)
+	got := groupChecks(all, converge.Warn)
 	if len(got) != 1 || got[0].Host != "a, b, c, d, e, 2 more" || got[0].Message != "odd" {
 		t.Errorf("%+v", got)
 	}
 }
 
-func kept(t *testing.T, name string, into any) {
+func readConvergeGolden(t *testing.T, name string, into any) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "converge", "testdata", name))
 	if err != nil {

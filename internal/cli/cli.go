@@ -145,8 +145,8 @@ Exit codes:
 	walk(root, addFileFlag)
 	walk(root, explainArguments)
 	addGroups(root)
-	completed(root)
-	narrow(root)
+	addCompletions(root)
+	customizeHelp(root)
 	return root
 }
 

@@ -42,15 +42,15 @@ type clusterFlags struct {
 
 	kubernetes, store, output, sudoCommand string
 	// upgradeTo is the Kubernetes version to preview an upgrade to. It overrides the cluster file.
-	to             string
-	accept         bool
-	lockTimeout    time.Duration
-	force          bool   // override refusals of destructive changes
-	changes        bool   // the command changes hosts, so it takes locks and is recorded
-	lockFirst      bool   // lock right away, because the command goes straight to apply
-	bundleOptional bool   // the command continues without a bundle
-	only           string // the only host to connect to; empty for all hosts
-	planes         bool   // connect only to control plane nodes, plus onlyHost
+	upgradeTo         string
+	acceptNewHostKeys bool
+	lockTimeout       time.Duration
+	force             bool   // override refusals of destructive changes
+	changes           bool   // the command changes hosts, so it takes locks and is recorded
+	lockFirst         bool   // lock right away, because the command goes straight to apply
+	bundleOptional    bool   // the command continues without a bundle
+	onlyHost          string // the only host to connect to; empty for all hosts
+	onlyControlPlanes bool   // connect only to control plane nodes, plus onlyHost
 }
 
 // add adds the bundle, output and connection flags to c. shorthand is the short form of --output.
@@ -76,7 +76,7 @@ func (f *clusterFlags) addHosts(c *cobra.Command) {
 
 // addAccept adds --accept-new-host-keys.
 func (f *clusterFlags) addAccept(c *cobra.Command) {
-	c.Flags().BoolVar(&f.accept, "accept-new-host-keys", false,
+	c.Flags().BoolVar(&f.acceptNewHostKeys, "accept-new-host-keys", false,
 		"trust unknown host keys; changed keys are still refused")
 }
 
@@ -88,7 +88,7 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 }
 
 // clusterSession holds a command's connections to the hosts of a cluster, together with its bundle and its output.
-type work struct {
+type clusterSession struct {
 	*converge.Session
 	cluster *cluster.Cluster
 	bundle  *bundle.Bundle // nil if the command needs no bundle
@@ -153,7 +153,7 @@ func readFile(c *cobra.Command, name string) ([]byte, error) {
 
 // open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. doing describes
 // the command in the run record and in the locks.
-func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, err error) {
+func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *clusterSession, err error) {
 	if f.output != "" && f.output != "text" && f.output != "json" {
 		return nil, usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 	}
@@ -169,7 +169,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	if err != nil {
 		return nil, err
 	}
-	begun := &work{} // for the deferred cleanup: error returns set w to nil
+	begun := &clusterSession{} // for the deferred cleanup: error returns set w to nil
 	w = begun
 	defer func() {
 		if err != nil {
@@ -182,11 +182,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	if w.cluster, err = cluster.Load(ctx, spec, in.dir); err != nil {
 		return nil, usageError{fmt.Errorf("%s: %w", name, err)}
 	}
-	if f.only != "" {
-		if err := w.limit(f.only, f.planes); err != nil {
+	if f.onlyHost != "" {
+		if err := w.limit(f.onlyHost, f.onlyControlPlanes); err != nil {
 			return nil, err
 		}
-	} else if f.planes {
+	} else if f.onlyControlPlanes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
 	o := converge.Options{Cluster: w.cluster, File: in.content, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst,
@@ -234,8 +234,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 		return nil, err
 	}
 	w.close = append(w.close, func() { _ = binary.Close() })
-	asking := &asking{c: c, view: w.view}
-	dialer, err := asking.dialer(in.dir, f.accept,
+	asking := &prompter{c: c, view: w.view}
+	dialer, err := asking.dialer(in.dir, f.acceptNewHostKeys,
 		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
 	if err != nil {
 		return nil, err
@@ -260,10 +260,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 
 // printResult prints the result of a command as JSON, or as text by calling show. If healthy is false, the command
 // exits with 1 and no further message, because the output already describes the problem.
-func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show func(io.Writer) error) error {
+func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, show func(io.Writer) error) error {
 	var err error
 	if f.output == "json" {
-		err = writeJSON(c.OutOrStdout(), found)
+		err = writeJSON(c.OutOrStdout(), result)
 	} else {
 		var text bytes.Buffer
 		if err = show(&text); err == nil {
@@ -277,7 +277,7 @@ func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show fu
 }
 
 // limit restricts the session to one host and, if planes is true, the control plane nodes.
-func (w *work) limit(host string, planes bool) error {
+func (w *clusterSession) limit(host string, planes bool) error {
 	if w.cluster.Host(host) == nil {
 		var names []string
 		for _, h := range w.cluster.Hosts {
@@ -292,7 +292,7 @@ func (w *work) limit(host string, planes bool) error {
 }
 
 // limitTo restricts the session to the given hosts.
-func (w *work) limitTo(hosts []v1alpha1.Host) {
+func (w *clusterSession) limitTo(hosts []v1alpha1.Host) {
 	spec := *w.cluster.Cluster
 	spec.Hosts = hosts
 	limited := *w.cluster
@@ -301,7 +301,7 @@ func (w *work) limitTo(hosts []v1alpha1.Host) {
 }
 
 // openBundle finds the bundle and adds it to the session and its options.
-func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *converge.Options) error {
+func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in input, o *converge.Options) error {
 	store, err := bundle.Open(f.store)
 	if err != nil {
 		return err
@@ -315,7 +315,7 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *con
 	if in.saved != nil {
 		*version = in.saved.Kubernetes
 	}
-	*version = cmp.Or(f.to, f.kubernetes, *version) // a flag requests a version just as the file does
+	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version) // a flag requests a version just as the file does
 	if w.bundle, err = f.find(ctx, store, *version, in.saved); err != nil {
 		return err
 	}
@@ -334,13 +334,13 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *con
 	return nil
 }
 
-func (w *work) event(v event.Event) {
+func (w *clusterSession) event(v event.Event) {
 	v.Time = time.Now()
 	w.events(v)
 }
 
 // end emits the events that record the outcome of the run.
-func (w *work) end(err error) {
+func (w *clusterSession) end(err error) {
 	switch {
 	case errors.Is(err, converge.ErrDeclined):
 		w.event(event.Event{Kind: event.RunDeclined})
@@ -355,7 +355,7 @@ func (w *work) end(err error) {
 }
 
 // Close releases the session's resources in reverse order of acquisition. It can be called more than once.
-func (w *work) Close() {
+func (w *clusterSession) Close() {
 	for i := len(w.close) - 1; i >= 0; i-- {
 		w.close[i]()
 	}
@@ -413,7 +413,7 @@ func runsDir() (string, error) {
 }
 
 // prompter prompts the user, one question at a time.
-type asking struct {
+type prompter struct {
 	c    *cobra.Command
 	view ui.View
 
@@ -423,15 +423,15 @@ type asking struct {
 
 // dialer returns an SSH dialer for the cluster file in dir. On a terminal, the dialer prompts for unknown host keys and
 // for passphrases.
-func (a *asking) dialer(dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
+func (a *prompter) dialer(dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
 	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(accept), Notice: notice}
-	if _, ok := person(a.c); ok {
+	if _, ok := terminalInput(a.c); ok {
 		config.Passphrase = a.passphrase
 	}
 	return ssh.NewDialer(config)
 }
 
-func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
+func (a *prompter) firstContact(accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
 	if accept {
 		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
 			a.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
@@ -439,7 +439,7 @@ func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContac
 			return true, nil
 		}
 	}
-	if _, ok := person(a.c); !ok {
+	if _, ok := terminalInput(a.c); !ok {
 		return nil
 	}
 	return func(_ context.Context, f ssh.FirstContact) (bool, error) {
@@ -458,13 +458,13 @@ func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContac
 	}
 }
 
-func (a *asking) passphrase(ctx context.Context, file string) ([]byte, error) {
+func (a *prompter) passphrase(ctx context.Context, file string) ([]byte, error) {
 	return a.secret(ctx, fmt.Sprintf("Passphrase for %s: ", file))
 }
 
 // secret reads a line without echoing it. It returns nil in a non-interactive run.
-func (a *asking) secret(ctx context.Context, prompt string) ([]byte, error) {
-	in, ok := person(a.c)
+func (a *prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
+	in, ok := terminalInput(a.c)
 	if !ok {
 		return nil, nil
 	}
@@ -473,7 +473,7 @@ func (a *asking) secret(ctx context.Context, prompt string) ([]byte, error) {
 	return a.read(ctx, in, prompt)
 }
 
-func (a *asking) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
+func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
 	a.view.Pause()
 	defer a.view.Resume()
 	fd := int(in.Fd())
@@ -503,14 +503,14 @@ func (a *asking) read(ctx context.Context, in *os.File, prompt string) ([]byte, 
 
 // sudo returns a function that gets a host's sudo password by running command or, if command is empty, by prompting
 // once for all hosts.
-func (a *asking) sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
+func (a *prompter) sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
 		return func(ctx context.Context, host string) ([]byte, error) {
 			return a.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
 		}
 	}
 	return func(ctx context.Context, _ string) ([]byte, error) {
-		in, ok := person(a.c)
+		in, ok := terminalInput(a.c)
 		if !ok {
 			return nil, nil
 		}

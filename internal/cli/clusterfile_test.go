@@ -105,7 +105,7 @@ func reference(t *testing.T, s fileSchema) string {
 }
 
 // defaultColumn returns a field's default for the reference. A default that depends on other fields is only described.
-func defaultColumn(f explained) string {
+func defaultColumn(f fieldDoc) string {
 	switch {
 	case f.Default != nil:
 		return draft.InLine(f.Default)

@@ -52,7 +52,7 @@ func commandReference(t *testing.T) string {
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())
-		help, err := said(append([]string{"help"}, words[1:]...)...)
+		help, err := runCLI(append([]string{"help"}, words[1:]...)...)
 		if err != nil {
 			t.Fatalf("help for %s: %v", c.CommandPath(), err)
 		}

@@ -16,20 +16,20 @@ import (
 type choices func(*cobra.Command) []string
 
 // addCompletions registers shell completion for the arguments and flags of all commands.
-func completed(root *cobra.Command) {
+func addCompletions(root *cobra.Command) {
 	for _, of := range []struct {
 		commands []string
 		many     bool // the last argument can be repeated
 		choices  []choices
 	}{
-		{[]string{"logs"}, false, []choices{hosts, only("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
+		{[]string{"logs"}, false, []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
 			"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns",
 			"crio", "docker", "cri-docker", "registry")}},
-		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hosts}},
-		{[]string{"node remove", "reset"}, true, []choices{hosts}},
-		{[]string{"bundle show"}, false, []choices{versions}},
-		{[]string{"bundle export", "bundle prune"}, true, []choices{versions}},
-		{[]string{"bundle unpack"}, false, []choices{versions, only("programs", "packages"), nil}},
+		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hostChoices}},
+		{[]string{"node remove", "reset"}, true, []choices{hostChoices}},
+		{[]string{"bundle show"}, false, []choices{versionChoices}},
+		{[]string{"bundle export", "bundle prune"}, true, []choices{versionChoices}},
+		{[]string{"bundle unpack"}, false, []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
 	} {
 		for _, command := range of.commands {
 			c, _, _ := root.Find(strings.Fields(command)) // a test checks that each command exists
@@ -45,8 +45,8 @@ func completeFlags(c *cobra.Command) {
 	for _, r := range v1alpha1.Roles {
 		roles = append(roles, string(r))
 	}
-	for name, of := range map[string]choices{"output": only("text", "json"), "role": only(roles...),
-		"kubernetes": versions, "from": hosts, "host": hosts} {
+	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
+		"kubernetes": versionChoices, "from": hostChoices, "host": hostChoices} {
 		if c.Flag(name) != nil {
 			// This fails harmlessly for an inherited flag, which is already registered.
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))
@@ -74,12 +74,12 @@ func offer(many bool, of ...choices) cobra.CompletionFunc {
 }
 
 // fixedChoices returns a constant list of candidates.
-func only(values ...string) choices {
+func fixedChoices(values ...string) choices {
 	return func(*cobra.Command) []string { return slices.Clone(values) }
 }
 
 // hostChoices returns the host names in the cluster file, or nil if the file is invalid.
-func hosts(c *cobra.Command) []string {
+func hostChoices(c *cobra.Command) []string {
 	name := clusterFile
 	if f := c.Flag("file"); f != nil && f.Value.String() != "" {
 		name = f.Value.String()
@@ -101,7 +101,7 @@ func hosts(c *cobra.Command) []string {
 
 // versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the
 // supported versions.
-func versions(c *cobra.Command) []string {
+func versionChoices(c *cobra.Command) []string {
 	var list []string
 	if distro := c.Flag("distro"); distro != nil {
 		releases, _ := build.Releases(distro.Value.String())

@@ -9,8 +9,8 @@ import (
 
 func TestCompletion(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
-	store(t, "v1.30.1", "v1.31.2")
-	if got := offered(t, "bundle build --distro "+repository+"/distro --kubernetes "); len(got) < 2 ||
+	addEmptyBundles(t, "v1.30.1", "v1.31.2")
+	if got := completions(t, "bundle build --distro "+repository+"/distro --kubernetes "); len(got) < 2 ||
 		!strings.HasPrefix(got[0], "v1.") || slices.Contains(got, "v1.30.1") {
 		t.Errorf("buildable versions: %q", got)
 	}
@@ -37,15 +37,15 @@ func TestCompletion(t *testing.T) {
 		"plan --kubernetes ": "v1.31.2 v1.30.1", "status --output ": "text json", "bundle list -o ": "text json",
 		"runs show --output ": "text json",
 	} {
-		if got := offered(t, line); strings.Join(got, " ") != want {
+		if got := completions(t, line); strings.Join(got, " ") != want {
 			t.Errorf("completions for %s: got %q, want %q", line, got, want)
 		}
 	}
-	help, err := said("logs", "--help")
+	help, err := runCLI("logs", "--help")
 	if err != nil {
 		t.Fatal(err)
 	}
-	components := offered(t, "logs m1 ")
+	components := completions(t, "logs m1 ")
 	for _, component := range components {
 		if !strings.Contains(help, component) {
 			t.Errorf("logs --help does not mention %s", component)
@@ -57,9 +57,9 @@ func TestCompletion(t *testing.T) {
 }
 
 // completions returns the candidates that a shell receives when Tab is pressed at the end of line.
-func offered(t *testing.T, line string) []string {
+func completions(t *testing.T, line string) []string {
 	t.Helper()
-	out, err := said(append([]string{"__complete"}, strings.Split(line, " ")...)...)
+	out, err := runCLI(append([]string{"__complete"}, strings.Split(line, " ")...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

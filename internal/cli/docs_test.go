@@ -231,7 +231,7 @@ func execute(t *testing.T, c shellCommand, words []string, example string) {
 			}
 		}
 	}
-	out, err := said(words...)
+	out, err := runCLI(words...)
 	if err != nil {
 		t.Errorf("line %d: kubewright %s: %v\n%s", c.line, strings.Join(words, " "), err, out)
 	}

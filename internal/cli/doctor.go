@@ -55,7 +55,7 @@ of "kubewright status" and "kubewright check".`,
 				return err
 			}
 			w.Close()
-			return f.answer(c, d, d.Healthy, func(out io.Writer) error { return showDiagnosis(out, d) })
+			return f.printResult(c, d, d.Healthy, func(out io.Writer) error { return showDiagnosis(out, d) })
 		},
 	}
 	f.add(c, "o")

@@ -27,7 +27,7 @@ func newEtcd(components Components) *cobra.Command {
 
 func newEtcdRecover(components Components) *cobra.Command {
 	f := &clusterFlags{components: components}
-	var consent typedName
+	var consent nameConfirmation
 	var file, from string
 	var events bool
 	c := &cobra.Command{
@@ -84,7 +84,7 @@ command again.`,
 					next = "Reinstall " + strings.Join(unreachable, ", ") +
 						" or update the cluster file to remove them. Then, to rejoin the other members, run:"
 				}
-				apply := "kubewright apply" + unlessDefault(file)
+				apply := "kubewright apply" + fileArgument(file)
 				fmt.Fprintf(c.OutOrStdout(),
 					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. %s\n\n  %s\n", of,
 					from, ui.Seconds(time.Since(start)), next, apply)

@@ -24,7 +24,7 @@ func TestEtcdRecoverWantsConsent(t *testing.T) {
 		{"--from c1 --cluster prod", "it wants both --yes and --cluster NAME"},
 		{"--from c1 more", "unknown command"},
 	} {
-		_, err := said(append([]string{"etcd", "recover"}, strings.Fields(c.args)...)...)
+		_, err := runCLI(append([]string{"etcd", "recover"}, strings.Fields(c.args)...)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) || c.args != "" && exitCode(err) != exitUsage {
 			t.Errorf("%s: %v", c.args, err)
 		}

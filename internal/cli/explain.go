@@ -93,7 +93,7 @@ func clusterSchema() (fileSchema, error) {
 
 // valueInFile returns the value that the user's cluster file sets for a field. It returns nil if the field is unset or
 // is inside a list, where each item has its own value.
-func (s fileSchema) said(path string) any {
+func (s fileSchema) valueInFile(path string) any {
 	var at any = s.file
 	for name := range strings.SplitSeq(path, ".") {
 		fields, _ := at.(map[string]any)
@@ -103,7 +103,7 @@ func (s fileSchema) said(path string) any {
 }
 
 // fieldDoc describes a cluster file field, for text and JSON output.
-type explained struct {
+type fieldDoc struct {
 	// Field is the full path, such as "network.flannel.backend". It is empty for the top level.
 	Field string `json:"field"`
 	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
@@ -114,24 +114,24 @@ type explained struct {
 	Values   []string `json:"values,omitempty"` // the allowed values
 	// Default is the default value, or nil if there is none or it depends on other fields. Said is the value in the
 	// user's cluster file, or nil if it is unset.
-	Default any         `json:"default,omitempty"`
-	Said    any         `json:"said,omitempty"`
-	What    string      `json:"what"`
-	Fields  []explained `json:"fields,omitempty"` // nested fields, or the fields of each list item
+	Default any        `json:"default,omitempty"`
+	Said    any        `json:"said,omitempty"`
+	What    string     `json:"what"`
+	Fields  []fieldDoc `json:"fields,omitempty"` // nested fields, or the fields of each list item
 }
 
 // listIndex matches a list index in a field path. Lookups ignore it.
-var index = regexp.MustCompile(`\[[0-9]*\]`)
+var listIndex = regexp.MustCompile(`\[[0-9]*\]`)
 
 // find returns the description of the field at a dotted path.
-func (s fileSchema) find(path string) (explained, error) {
+func (s fileSchema) find(path string) (fieldDoc, error) {
 	at, done := s.Node, ""
 	f := s.explain("", at, true)
 	if path == "" {
 		return f, nil
 	}
-	for _, name := range strings.Split(index.ReplaceAllString(path, ""), ".") {
-		inside := s.inside(at)
+	for _, name := range strings.Split(listIndex.ReplaceAllString(path, ""), ".") {
+		inside := s.objectNode(at)
 		next := inside.Properties[name]
 		if next == nil {
 			what, where := "the cluster file", "its fields are"
@@ -155,7 +155,7 @@ func (s fileSchema) find(path string) (explained, error) {
 }
 
 // objectNode returns the schema node that lists n's nested fields: n's type or, for a list, the type of its items.
-func (s fileSchema) inside(n *schema.Node) *schema.Node {
+func (s fileSchema) objectNode(n *schema.Node) *schema.Node {
 	for n.Items != nil {
 		n = n.Items
 	}
@@ -163,14 +163,14 @@ func (s fileSchema) inside(n *schema.Node) *schema.Node {
 }
 
 // explain describes a field and its direct children.
-func (s fileSchema) explain(path string, n *schema.Node, required bool) explained {
+func (s fileSchema) explain(path string, n *schema.Node, required bool) fieldDoc {
 	f := s.brief(path, n, required)
-	inside := s.inside(n)
+	inside := s.objectNode(n)
 	for _, name := range slices.Sorted(maps.Keys(inside.Properties)) {
 		f.Fields = append(f.Fields, s.brief(strings.TrimPrefix(path+"."+name, "."), inside.Properties[name],
 			slices.Contains(inside.Required, name)))
 	}
-	slices.SortStableFunc(f.Fields, func(a, b explained) int { // required fields first
+	slices.SortStableFunc(f.Fields, func(a, b fieldDoc) int { // required fields first
 		switch {
 		case a.Required == b.Required:
 			return 0
@@ -182,13 +182,13 @@ func (s fileSchema) explain(path string, n *schema.Node, required bool) explaine
 	return f
 }
 
-func (s fileSchema) brief(path string, n *schema.Node, required bool) explained {
-	f := explained{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
-		What: n.Description, Values: s.inside(n).Enum, Default: n.Default()}
+func (s fileSchema) brief(path string, n *schema.Node, required bool) fieldDoc {
+	f := fieldDoc{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
+		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
 	if n.Const != "" {
 		f.Values = []string{n.Const}
-	} else if len(s.inside(n).Properties) == 0 {
-		f.Said = s.said(path)
+	} else if len(s.objectNode(n).Properties) == 0 {
+		f.Said = s.valueInFile(path)
 	}
 	if f.Default != nil { // shown separately here; the description repeats it for editors
 		text := draft.InLine(f.Default)
@@ -235,20 +235,20 @@ func (s fileSchema) holds(n *schema.Node, many bool) string {
 }
 
 // show prints the description as text, wrapped at 80 columns.
-func (f explained) show(w io.Writer, file string) error {
+func (f fieldDoc) show(w io.Writer, file string) error {
 	var b strings.Builder
 	if f.Field != "" {
-		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.holds(file))
+		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.summary(file))
 	}
-	for _, line := range wrapped(f.What, 78) {
+	for _, line := range wrapWords(f.What, 78) {
 		b.WriteString("  " + line + "\n")
 	}
 	if len(f.Fields) > 0 {
 		b.WriteString("\n")
 	}
 	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.holds(file))
-		for _, line := range wrapped(sub.What, 78) {
+		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.summary(file))
+		for _, line := range wrapWords(sub.What, 78) {
 			b.WriteString("  " + line + "\n")
 		}
 	}
@@ -257,7 +257,7 @@ func (f explained) show(w io.Writer, file string) error {
 }
 
 // summary returns a one-line summary of the field: its type, allowed values, default and current value.
-func (f explained) holds(file string) string {
+func (f fieldDoc) summary(file string) string {
 	text := f.Type
 	if f.Required {
 		text += ", required"
@@ -275,7 +275,7 @@ func (f explained) holds(file string) string {
 }
 
 // wrapWords splits text at spaces into lines of at most width bytes, unless a single word is longer.
-func wrapped(text string, width int) []string {
+func wrapWords(text string, width int) []string {
 	var lines []string
 	line := ""
 	for _, word := range strings.Fields(text) {

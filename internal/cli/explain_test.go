@@ -10,7 +10,7 @@ import (
 )
 
 // runCLI runs the program and returns its combined standard output and standard error.
-func said(args ...string) (string, error) {
+func runCLI(args ...string) (string, error) {
 	root := newRoot(nil)
 	root.SetArgs(args)
 	var out bytes.Buffer
@@ -39,7 +39,7 @@ func TestExplain(t *testing.T) {
 		{"kubelet.config", []string{"kubelet.config: object of anything\n"}},
 		{"hostPreparation.packages", []string{"list of texts\n", "xfsprogs"}},
 	} {
-		got, err := said("explain", c.field)
+		got, err := runCLI("explain", c.field)
 		if err != nil {
 			t.Errorf("%s: %v", c.field, err)
 		}
@@ -54,18 +54,18 @@ func TestExplain(t *testing.T) {
 		"network.colour":       "network has no field colour; it has calico, dnsDomain,",
 		"kubelet.config.other": "kubelet.config has no fields of its own that are known here",
 	} {
-		if _, err := said("explain", field); err == nil || !strings.HasPrefix(err.Error(), want) ||
+		if _, err := runCLI("explain", field); err == nil || !strings.HasPrefix(err.Error(), want) ||
 			exitCode(err) != exitUsage {
 			t.Errorf("%s: %v; want %q", field, err, want)
 		}
 	}
-	out, err := said("explain", "etcd", "--output", "json")
-	var f explained
+	out, err := runCLI("explain", "etcd", "--output", "json")
+	var f fieldDoc
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
 		f.Fields[0].Default != 2379.0 {
 		t.Errorf("as JSON: %s, %v", out, err)
 	}
-	if out, err := said("schema"); err != nil || !json.Valid([]byte(out)) {
+	if out, err := runCLI("schema"); err != nil || !json.Valid([]byte(out)) {
 		t.Errorf("invalid schema %q: %v", out, err)
 	}
 }
@@ -81,7 +81,7 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 		"network":           "\nnodeMask: number; default: 24; cluster.yaml: 25\n",
 		"network.dnsDomain": "text; default: cluster.local\n", "hosts[0].name": "text, required\n",
 	} {
-		if out, err := said("explain", field); err != nil || !strings.Contains(out, want) {
+		if out, err := runCLI("explain", field); err != nil || !strings.Contains(out, want) {
 			t.Errorf("%s: %v\n%s", field, err, out)
 		}
 	}

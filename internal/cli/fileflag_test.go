@@ -22,7 +22,7 @@ func TestFileFlag(t *testing.T) {
 			if line == "logs a b" && flag == "-f" { // here -f means --follow
 				want = "accepts 2 arg(s), received 3"
 			}
-			_, err := said(append(strings.Fields(line), flag, "other.yaml")...)
+			_, err := runCLI(append(strings.Fields(line), flag, "other.yaml")...)
 			if exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s %s other.yaml: %v", line, flag, err)
 			}
@@ -32,14 +32,14 @@ func TestFileFlag(t *testing.T) {
 		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml -f b.yaml": "a.yaml: no such file",
 		"import source a.yaml -f b.yaml": "a.yaml and --file b.yaml",
 	} {
-		if _, err := said(strings.Fields(line)...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+		if _, err := runCLI(strings.Fields(line)...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
 	if err := os.WriteFile("other.yaml", []byte("name: mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := said("explain", "name", "-f", "other.yaml"); err != nil ||
+	if out, err := runCLI("explain", "name", "-f", "other.yaml"); err != nil ||
 		!strings.Contains(out, "other.yaml: mine") {
 		t.Errorf("%s%v", out, err)
 	}

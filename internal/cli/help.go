@@ -12,7 +12,7 @@ const helpColumns = 80
 
 // customizeHelp wraps the descriptions and flag usage of all commands to helpColumns. If the user requests help for
 // another tool's command, such as "destroy", the help names the Kubewright equivalent.
-func narrow(root *cobra.Command) {
+func customizeHelp(root *cobra.Command) {
 	usage := root.UsageTemplate()
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
 		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
@@ -22,18 +22,18 @@ func narrow(root *cobra.Command) {
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		typed := c.Flags().Arg(0)
-		if lead := commandLead(c.CommandPath(), typed); lead != "" {
+		if lead := commandHint(c.CommandPath(), typed); lead != "" {
 			fmt.Fprintf(c.OutOrStdout(), "Unknown command \"%s %s\".\n%s\n", c.CommandPath(), typed, lead)
 			return
 		}
-		c.Long = folded(examples.Replace(c.Long), helpColumns)
+		c.Long = reflow(examples.Replace(c.Long), helpColumns)
 		show(c, args)
 	})
 }
 
 // reflow rewraps the paragraphs of text to the given width. Long words are not split, and lines that start with a space
 // are left unchanged.
-func folded(text string, columns int) string {
+func reflow(text string, columns int) string {
 	var lines []string
 	open := false // more words can be appended to the last line
 	for line := range strings.SplitSeq(text, "\n") {

@@ -22,7 +22,7 @@ func TestHelp(t *testing.T) {
 	root := newRoot(nil)
 	root.InitDefaultCompletionCmd()
 	walk(root, func(c *cobra.Command) {
-		text, err := said(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
+		text, err := runCLI(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
 		if err != nil || !strings.Contains(text, c.CommandPath()) && !c.Hidden || strings.Contains(text, "\t") {
 			t.Errorf("%s --help: %v\n%s", c.CommandPath(), err, text)
 		}
@@ -72,7 +72,7 @@ func TestHelpLeads(t *testing.T) {
 	for command, want := range map[string]string{
 		"upgrade": "Set kubernetesVersion", "destroy": "kubewright reset --all", "etcd snapshot": "backup now",
 	} {
-		if out, err := said(append(strings.Fields(command), "--help")...); err != nil || !strings.Contains(out, want) ||
+		if out, err := runCLI(append(strings.Fields(command), "--help")...); err != nil || !strings.Contains(out, want) ||
 			strings.Contains(out, "Usage:") {
 			t.Errorf("%s --help: %v\n%s", command, err, out)
 		}
@@ -80,7 +80,7 @@ func TestHelpLeads(t *testing.T) {
 }
 
 func TestHelpHasGroups(t *testing.T) {
-	out, err := said("--help")
+	out, err := runCLI("--help")
 	_, rest, _ := strings.Cut(out, "\nAdditional Commands:\n")
 	rest, _, _ = strings.Cut(rest, "\n\n")
 	var others []string
@@ -103,7 +103,7 @@ func TestFolded(t *testing.T) {
 		"one\n  a list stays\ntwo": "one\n  a list stays\ntwo",
 		"Größe über\nalles":        "Größe\nüber\nalles",
 	} {
-		if got := folded(text, 9); got != want {
+		if got := reflow(text, 9); got != want {
 			t.Errorf("%q becomes %q; want %q", text, got, want)
 		}
 	}

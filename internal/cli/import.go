@@ -77,7 +77,7 @@ written but does not yet pass "kubewright validate".`,
 	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: worker hosts, in the same form as --control-plane")
 	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
 	// cannot fail: the flag exists
-	_ = c.RegisterFlagCompletionFunc("format", offer(true, only(importer.Formats()...)))
+	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
 	return c
 }
 
@@ -133,7 +133,7 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	} else {
 		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", r.Summary(), r.File,
 			count(r.Count(importer.Carried), "key"), r.Source, r.Count(importer.NotCarried),
-			r.Count(importer.NotNeeded), folded("Warning: "+r.Warning, helpColumns))
+			r.Count(importer.NotNeeded), reflow("Warning: "+r.Warning, helpColumns))
 	}
 	if err != nil || len(r.Problems) == 0 {
 		return err

@@ -22,19 +22,19 @@ func importSample(t *testing.T, name string) string {
 
 func TestImport(t *testing.T) {
 	source := importSample(t, "kubespray-ini/inventory.ini")
-	out, err := said("import", source, "--name", "prod")
+	out, err := runCLI("import", source, "--name", "prod")
 	for _, want := range []string{"does not adopt a running cluster", "k8s-cluster.yml:3: dns_domain"} {
 		if err != nil || !strings.Contains(out, want) {
 			t.Fatalf("%v; want %q in\n%s", err, want, out)
 		}
 	}
-	if out, err := said("validate"); err != nil || !strings.Contains(out, "cluster prod, 7 hosts") {
+	if out, err := runCLI("validate"); err != nil || !strings.Contains(out, "cluster prod, 7 hosts") {
 		t.Errorf("%s%v", out, err)
 	}
-	if _, err := said("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
+	if _, err := runCLI("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
 		t.Errorf("second import: %v", err)
 	}
-	out, err = said("import", source, "-", "--name", "prod", "-o", "json")
+	out, err = runCLI("import", source, "-", "--name", "prod", "-o", "json")
 	var report importer.Report
 	if err != nil || json.Unmarshal([]byte(out), &report) != nil || report.Count(importer.Carried) == 0 {
 		t.Fatalf("as JSON: %s%v", out, err)
@@ -44,7 +44,7 @@ func TestImport(t *testing.T) {
 	}
 	for _, args := range [][]string{{"."}, {"missing"}, {"cluster.yaml"}, {source, "--format", "talos"},
 		{source, "--worker", "192.0.2.1"}, {source, "-o", "yaml"}} {
-		_, err := said(append([]string{"import", args[0], "other.yaml"}, args[1:]...)...)
+		_, err := runCLI(append([]string{"import", args[0], "other.yaml"}, args[1:]...)...)
 		if exitCode(err) != exitUsage {
 			t.Errorf("%q: %v", args, err)
 		}
@@ -56,7 +56,7 @@ func TestImport(t *testing.T) {
 
 func TestImportOfTooLittle(t *testing.T) {
 	source := importSample(t, "kubeadm-v1beta4/kubeadm.yaml")
-	_, err := said("import", source, "--control-plane", "192.0.2.11,192.0.2.12")
+	_, err := runCLI("import", source, "--control-plane", "192.0.2.11,192.0.2.12")
 	if err == nil || exitCode(err) != exitFailed {
 		t.Errorf("with two etcd members: %v", err)
 	}

@@ -63,33 +63,33 @@ configuration:
 				return usageError{errors.New("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")}
 			}
 			if fromMachines {
-				if err := machinesOf(c, local, &in); err != nil {
+				if err := addLocalMachines(c, local, &in); err != nil {
 					return err
 				}
 			}
 			if in, err = withHosts(in, args, hosts, look); err != nil {
 				return usageError{err}
 			}
-			in.Version = cmp.Or(version(in.Version), newestKubernetes(c.Context()))
+			in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
 			var unreachable []string
 			if look {
 				if _, err := os.Lstat(file); err == nil {
-					return thereAlready(file) // fail before connecting to hosts
+					return fileExistsError(file) // fail before connecting to hosts
 				}
-				if unreachable, err = lookAt(c, at, &in); err != nil {
+				if unreachable, err = inspectHosts(c, at, &in); err != nil {
 					return err
 				}
 			}
 			text, err := draft.File(in)
 			if err != nil {
-				return notAFile(in, err)
+				return draftError(in, err)
 			}
 			if file == "-" {
 				_, err = io.WriteString(c.OutOrStdout(), text)
 			} else if err = writeNew(file, []byte(text)); err == nil {
 				_, err = fmt.Fprintf(c.OutOrStdout(),
 					"%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file, in.Name,
-					count(draft.Machines(in.Hosts), "host"), unlessDefault(file))
+					count(draft.Machines(in.Hosts), "host"), fileArgument(file))
 			}
 			if err == nil && len(unreachable) > 0 {
 				err = fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",
@@ -119,7 +119,7 @@ configuration:
 
 // inspectHosts gathers facts from the hosts and stores them in in, expanding ranges into single hosts. It warns about
 // unsuitable hosts and returns the names of unreachable ones.
-func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
+func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
 	asked := *in
 	asked.Hosts, asked.Full = slices.Clone(in.Hosts), false
 	for i, h := range asked.Hosts {
@@ -129,7 +129,7 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	}
 	text, err := draft.File(asked)
 	if err != nil {
-		return nil, notAFile(asked, err)
+		return nil, draftError(asked, err)
 	}
 	w, err := f.open(c, input{name: clusterFile, content: []byte(text)}, "look at")
 	if err != nil {
@@ -165,12 +165,12 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 }
 
 // fileExistsError returns the usage error for an output file that already exists.
-func thereAlready(file string) error {
+func fileExistsError(file string) error {
 	return usageError{fmt.Errorf("%s already exists; choose another file name, or - for standard output", file)}
 }
 
 // addLocalMachines adds the local test machines to in as hosts, along with their SSH key unless in already has one.
-func machinesOf(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
+func addLocalMachines(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 	set, err := f.open(c)
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func machinesOf(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 }
 
 // fileArgument returns the file argument to append to a suggested command, or "" for the default cluster file.
-func unlessDefault(file string) string {
+func fileArgument(file string) string {
 	if file == "cluster.yaml" {
 		return ""
 	}
@@ -214,7 +214,7 @@ func writeNew(name string, content []byte) (err error) {
 	}
 	// Use a hard link, because a rename would replace an existing file.
 	if err := os.Link(unfinished.Name(), name); errors.Is(err, fs.ErrExist) {
-		return thereAlready(name)
+		return fileExistsError(name)
 	} else if err != nil {
 		return err
 	}

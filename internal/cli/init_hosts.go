@@ -64,7 +64,7 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 
 // draftError converts errors in a generated cluster file to a usage error. It refers to command-line arguments rather
 // than line numbers, because the user has not seen the file.
-func notAFile(in draft.Input, err error) error {
+func draftError(in draft.Input, err error) error {
 	if invalid, ok := errors.AsType[v1alpha1.InvalidError](err); ok {
 		var lines []string
 		for _, p := range invalid.Problems {

@@ -29,7 +29,7 @@ func TestInitWithArguments(t *testing.T) {
 		"--hosts a[1-3]=192.0.2.[1-3],b=192.0.2.9 --control-planes 1": `- {name: "a[1-3]", address: "192.0.2.[1-3]"` +
 			planes + "- {name: b, address: 192.0.2.9" + worker,
 	} {
-		out, err := said(strings.Fields("init - --kubernetes 1.37.1 " + line)...)
+		out, err := runCLI(strings.Fields("init - --kubernetes 1.37.1 " + line)...)
 		_, rest, _ := strings.Cut(out, "kubernetesVersion: v1.37.1\n")
 		got := ""
 		for l := range strings.Lines(rest) {
@@ -50,7 +50,7 @@ func TestInitFindsItsFile(t *testing.T) {
 		"-f prod 192.0.2.1 --hosts 192.0.2.[2-3]": "prod",
 	} {
 		t.Chdir(t.TempDir())
-		out, err := said(strings.Fields("init " + line)...)
+		out, err := runCLI(strings.Fields("init " + line)...)
 		if _, missing := os.Stat(want); err != nil || missing != nil ||
 			!strings.HasPrefix(out, want+": cluster kubernetes, 3 hosts") {
 			t.Errorf("%s: %s%v, %v", line, out, err, missing)
@@ -82,7 +82,7 @@ func TestInitNamesTheArgument(t *testing.T) {
 		"192.0.2.[1-4] --control-planes 5":  "of 4 hosts, 5 cannot be control planes",
 		"192.0.2.[1-4] --control-planes=-1": "of 4 hosts, -1 cannot be control planes",
 	} {
-		if _, err := said(strings.Fields("init " + line)...); exitCode(err) != exitUsage ||
+		if _, err := runCLI(strings.Fields("init " + line)...); exitCode(err) != exitUsage ||
 			!strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: %v; want %s", line, err, want)
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestInit(t *testing.T) {
 	t.Chdir(t.TempDir())
-	out, err := said("init", "--name", "prod", "--hosts", "10.0.0.11, 10.0.0.12,10.0.0.13", "--hosts",
+	out, err := runCLI("init", "--name", "prod", "--hosts", "10.0.0.11, 10.0.0.12,10.0.0.13", "--hosts",
 		"worker=10.0.0.21")
 	if err != nil || !strings.Contains(out, "cluster.yaml: cluster prod, 4 hosts") ||
 		!strings.HasSuffix(out, "kubewright plan\n") {
@@ -32,14 +32,14 @@ func TestInit(t *testing.T) {
 		c.Hosts[3].Address != "10.0.0.21" {
 		t.Errorf("%v\n%s", err, content)
 	}
-	if out, err := said("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||
+	if out, err := runCLI("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||
 		!strings.Contains(err.Error(), "cluster.yaml is there already") {
 		t.Errorf("second init: %s%v", out, err)
 	}
 	if now, err := os.ReadFile("cluster.yaml"); err != nil || string(now) != string(content) {
 		t.Errorf("the existing file was changed to\n%s", now)
 	}
-	if out, err := said("init", "-", "--hosts", "10.0.0.1", "--full"); err != nil ||
+	if out, err := runCLI("init", "-", "--hosts", "10.0.0.1", "--full"); err != nil ||
 		!strings.Contains(out, "#network:") {
 		t.Errorf("to standard output: %s%v", out, err)
 	}
@@ -48,7 +48,7 @@ func TestInit(t *testing.T) {
 	}
 	for _, args := range [][]string{{"init"}, {"init", "--hosts", "10.0.0.1", "--from-machines"},
 		{"init", "-", "--hosts", "10.0.0.1,10.0.0.1"}, {"init", "-", "--hosts", "10.0.0.1", "--name", "My cluster"}} {
-		if out, err := said(args...); err == nil || exitCode(err) != exitUsage {
+		if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
 	}
@@ -65,19 +65,19 @@ func TestInitSaysTheVersion(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	says := func(want string, more ...string) {
 		t.Helper()
-		out, err := said(append([]string{"init", "-", "--hosts", "10.0.0.1"}, more...)...)
+		out, err := runCLI(append([]string{"init", "-", "--hosts", "10.0.0.1"}, more...)...)
 		if c, invalid := v1alpha1.Parse("-", []byte(out)); err != nil || invalid != nil || c.KubernetesVersion != want {
 			t.Errorf("want version %q: %v, %v\n%s", want, err, invalid, out)
 		}
 	}
 	says(releases[0].Kubernetes)
-	store(t, "v1.30.1", "v1.31.2")
+	addEmptyBundles(t, "v1.30.1", "v1.31.2")
 	says("v1.31.2")
 	says("v1.30.1", "--kubernetes", "1.30.1")
 }
 
 // addEmptyBundles adds empty bundles to the default store.
-func store(t *testing.T, versions ...string) {
+func addEmptyBundles(t *testing.T, versions ...string) {
 	t.Helper()
 	s, err := bundle.Open(defaultStore())
 	if err != nil {
@@ -108,7 +108,7 @@ func TestInitLooksInVain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	args := []string{"init", "--look", "--hosts", "10.0.0.1,10.0.0.2", "--key", "no-such-key"}
-	out, err := said(args...)
+	out, err := runCLI(args...)
 	if err == nil || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "no host answered") ||
 		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: the key no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
@@ -116,14 +116,14 @@ func TestInitLooksInVain(t *testing.T) {
 	if _, err := os.Stat("cluster.yaml"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a file was written: %v", err)
 	}
-	if out, err := said("init", "--look", "--hosts", "10.0.0.1,10.0.0.1"); err == nil || exitCode(err) != exitUsage ||
+	if out, err := runCLI("init", "--look", "--hosts", "10.0.0.1,10.0.0.1"); err == nil || exitCode(err) != exitUsage ||
 		strings.Contains(out, "FAILED") {
 		t.Errorf("with a duplicate host: %s%v", out, err)
 	}
 	if err := os.WriteFile("cluster.yaml", []byte("mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := said(args...); err == nil || exitCode(err) != exitUsage || strings.Contains(out, "FAILED") {
+	if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage || strings.Contains(out, "FAILED") {
 		t.Errorf("with an existing file: %s%v", out, err)
 	}
 }

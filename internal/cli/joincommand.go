@@ -58,7 +58,7 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				}
 				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", j.Until.Format(time.RFC3339))
 			}
-			return f.answer(c, j, true, func(out io.Writer) error {
+			return f.printResult(c, j, true, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, j.Command)
 				return err
 			})

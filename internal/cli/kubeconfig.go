@@ -99,7 +99,7 @@ type kubeconfigFlags struct {
 }
 
 func (k *kubeconfigFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&k.user, "user", login(), "Kubernetes user name")
+	c.Flags().StringVar(&k.user, "user", loginName(), "Kubernetes user name")
 	c.Flags().StringArrayVar(&k.groups, "group", []string{adminsGroup}, "group of the user; may be repeated")
 	c.Flags().DurationVar(&k.ttl, "ttl", 24*time.Hour, "how long the credentials are valid; at least 10m")
 	c.Flags().StringVar(&k.server, "server", "",
@@ -112,7 +112,7 @@ func (k *kubeconfigFlags) add(c *cobra.Command) {
 }
 
 // loginName returns the current user's login name, or "admin" if it is unknown.
-func login() string {
+func loginName() string {
 	if u, err := user.Current(); err == nil && u.Username != "" {
 		return u.Username
 	}
@@ -161,7 +161,7 @@ func serverURL(address string, port int) (string, error) {
 
 // inServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
 // cluster file.
-func certified(c *cluster.Cluster, server string) bool {
+func inServingCertificate(c *cluster.Cluster, server string) bool {
 	u, err := url.Parse(server)
 	if err != nil {
 		return false
@@ -175,7 +175,7 @@ func certified(c *cluster.Cluster, server string) bool {
 
 // issue generates a key, gets a certificate for it, and returns the kubeconfig. former holds the digests of all CAs
 // that the cluster has ever had.
-func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, former []string, err error) {
+func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
 	key, err := pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
 	if err != nil {
 		return nil, nil, err
@@ -196,7 +196,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, fo
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
-	if !certified(w.cluster, server) {
+	if !inServingCertificate(w.cluster, server) {
 		fmt.Fprintf(c.ErrOrStderr(),
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)
@@ -235,11 +235,11 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 		if real, err := filepath.EvalSymlinks(path); err == nil {
 			path = real
 		}
-		there, err := readKubeconfig(path)
+		existing, err := readKubeconfig(path)
 		if err != nil {
 			return err
 		}
-		if file, err = mergeKubeconfig(there, file, former); err != nil {
+		if file, err = mergeKubeconfig(existing, file, former); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -264,20 +264,20 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 
 // readKubeconfig reads a kubeconfig. It returns an empty one if the file does not exist.
 func readKubeconfig(path string) (*api.Config, error) {
-	there, err := clientcmd.LoadFromFile(path)
+	existing, err := clientcmd.LoadFromFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewConfig(), nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot merge into %s, which is not a readable kubeconfig: %w", path, err)
 	}
-	return there, nil
+	return existing, nil
 }
 
 // mergeKubeconfig returns a copy of existing with the cluster, user and context of add, and makes that context current.
 // Other entries are kept.
-func mergeKubeconfig(there, add *api.Config, former []string) (*api.Config, error) {
-	merged := there.DeepCopy()
+func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, error) {
+	merged := existing.DeepCopy()
 	for name, c := range add.Clusters {
 		// Do not overwrite a different cluster that has the same name.
 		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,

@@ -4,7 +4,7 @@ import "strings"
 
 // commandHint returns advice for a command from another tool, such as "destroy", or "" if it does not recognize the
 // word. These are hints and not aliases, so that a guessed command never destroys anything.
-func commandLead(parent, typed string) string {
+func commandHint(parent, typed string) string {
 	switch strings.TrimPrefix(parent+" "+strings.ToLower(typed), "kubewright ") {
 	case "destroy", "delete", "uninstall", "teardown", "down":
 		return "\"kubewright reset --all\" removes the cluster and its data, after confirmation.\n\"kubewright " +
@@ -40,7 +40,7 @@ func commandLead(parent, typed string) string {
 
 // flagHint returns advice for a flag from another tool, or "" if there is none. has reports whether the command has a
 // given flag.
-func flagLead(command, typed string, has func(flag string) bool) string {
+func flagHint(command, typed string, has func(flag string) bool) string {
 	applies := command == "kubewright apply"
 	switch typed {
 	case "dry-run", "dryrun", "check", "diff", "noop":

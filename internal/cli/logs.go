@@ -19,12 +19,12 @@ import (
 )
 
 // followInterval is the polling interval for --follow.
-const followEvery = time.Second
+const followInterval = time.Second
 
 func newLogs(components Components) *cobra.Command {
 	f := &clusterFlags{components: components}
 	var file string
-	of := converge.LogOf{}
+	of := converge.LogRequest{}
 	var follow bool
 	c := &cobra.Command{
 		Use:   "logs HOST COMPONENT",
@@ -56,7 +56,7 @@ If several containers have the same name, the newest one is shown.`,
 			if err != nil {
 				return err
 			}
-			f.only, of.Host, of.Component = args[0], args[0], args[1]
+			f.onlyHost, of.Host, of.Component = args[0], args[0], args[1]
 			w, err := f.open(c, in, "logs")
 			if err != nil {
 				return err
@@ -77,7 +77,7 @@ If several containers have the same name, the newest one is shown.`,
 
 // showLog prints log lines, and names their source on standard error. In JSON output, each read is one object on its
 // own line. With follow, it keeps retrying while the component or its host restarts.
-func showLog(ctx context.Context, c *cobra.Command, output string, w *work, of converge.LogOf, follow bool) error {
+func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of converge.LogRequest, follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines
 	lines := json.NewEncoder(c.OutOrStdout())
 	source := ""
@@ -109,7 +109,7 @@ func showLog(ctx context.Context, c *cobra.Command, output string, w *work, of c
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(followEvery):
+		case <-time.After(followInterval):
 		}
 	}
 }

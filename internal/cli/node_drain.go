@@ -44,7 +44,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return err
 			}
 			if !yes {
-				if err := mayAsk(c, f.output); err != nil {
+				if err := requireInteractive(c, f.output); err != nil {
 					return err
 				}
 			}

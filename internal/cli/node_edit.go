@@ -41,7 +41,7 @@ func (e *nodeEdit) add(c *cobra.Command) {
 }
 
 // editResult describes a change to the cluster file, for JSON output.
-type edited struct {
+type editResult struct {
 	File    string `json:"file"`
 	Changed bool   `json:"changed"`
 	// Diff is the change in unified diff format.
@@ -78,7 +78,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 		return err
 	}
 	if e.apply && !e.yes {
-		if err := mayAsk(c, e.f.output); err != nil {
+		if err := requireInteractive(c, e.f.output); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	}
 	before, _ := v1alpha1.Text(in.content)
 	after, _ := v1alpha1.Text(content)
-	done := edited{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
+	done := editResult{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
 	if done.Changed = done.Diff != ""; done.Changed {
 		if err := replaceFile(in.name, content); err != nil {
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
@@ -106,11 +106,11 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err != nil || !e.apply {
 		return err
 	}
-	return apply(c, e.f, in, typedName{yes: e.yes}, e.full)
+	return apply(c, e.f, in, nameConfirmation{yes: e.yes}, e.full)
 }
 
 // showWithPlan prints the diff and then the plan. The diff is printed even if planning fails.
-func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done edited) error {
+func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done editResult) error {
 	out := c.OutOrStdout()
 	if e.f.output == "json" {
 		p, err := e.plan(c, in)
@@ -129,7 +129,7 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done edited) error {
 	if err := errors.Join(showPlan(c, p, e.full), checkComplete(p)); err != nil || p.Empty() {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", unlessDefault(in.name))
+	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", fileArgument(in.name))
 	return err
 }
 
@@ -146,7 +146,7 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 }
 
 // showEdited prints the diff and, if next is true, the commands to run next.
-func showEdited(out io.Writer, e edited, next bool) error {
+func showEdited(out io.Writer, e editResult, next bool) error {
 	text := e.Diff
 	if !e.Changed {
 		text = e.File + " is already up to date.\n"

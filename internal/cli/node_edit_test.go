@@ -26,7 +26,7 @@ func TestNodeEdit(t *testing.T) {
 		}
 		return string(content)
 	}
-	out, err := said("node", "add", "worker21", "192.0.2.41")
+	out, err := runCLI("node", "add", "worker21", "192.0.2.41")
 	const line = "- {name: worker21, address: 192.0.2.41, roles: [worker]}\n"
 	if err != nil || !strings.Contains(out, "\n+"+line) ||
 		!strings.HasSuffix(out, "Nothing was done on hosts. Now: kubewright plan, kubewright apply\n") {
@@ -42,13 +42,13 @@ func TestNodeEdit(t *testing.T) {
 		t.Errorf("the symlink points to %q, %v", to, err)
 	}
 
-	out, err = said("node", "replace", "worker21", "192.0.2.41", "--file", "prod.yaml")
+	out, err = runCLI("node", "replace", "worker21", "192.0.2.41", "--file", "prod.yaml")
 	if want := "prod.yaml says so already.\nNothing was done on hosts. Now: kubewright plan prod.yaml, kubewright " +
 		"apply prod.yaml\n"; err != nil || out != want {
 		t.Errorf("%v, output: %q", err, out)
 	}
-	out, err = said("node", "remove", "worker21", "--output", "json")
-	var done edited
+	out, err = runCLI("node", "remove", "worker21", "--output", "json")
+	var done editResult
 	if err != nil || json.Unmarshal([]byte(out), &done) != nil || !done.Changed || done.File != "cluster.yaml" ||
 		!strings.Contains(done.Diff, "\n-"+line) || file() != example {
 		t.Errorf("%v, output: %s", err, out)
@@ -72,7 +72,7 @@ func TestNodeEdit(t *testing.T) {
 		"node replace cp1 192.0.2.12 --as cp4 --yes --apply":      "192.0.2.12",
 		"node replace cp1 192.0.2.14 --as worker01 --output text": "cluster.yaml has a host worker01 already",
 	} {
-		if out, err := said(strings.Fields(args)...); exitCode(err) != exitUsage ||
+		if out, err := runCLI(strings.Fields(args)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, output: %s", args, err, out)
 		}

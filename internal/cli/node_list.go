@@ -28,7 +28,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 			if err != nil {
 				return err
 			}
-			return f.answer(c, nodes, true, func(out io.Writer) error { return nodesTable(out, nodes) })
+			return f.printResult(c, nodes, true, func(out io.Writer) error { return nodesTable(out, nodes) })
 		},
 	}
 	f.addOutput(c, "o")

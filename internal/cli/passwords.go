@@ -13,7 +13,7 @@ import (
 )
 
 // passwordFrom runs the shell command given with a flag, and returns its output as a password.
-func (a *asking) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
+func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr = a.c.ErrOrStderr()
@@ -25,8 +25,8 @@ func (a *asking) passwordFrom(ctx context.Context, flag, command string, env ...
 }
 
 // passwords returns the source of SSH login passwords: command, or a prompt if command is empty.
-func (a *asking) passwords(command string) ssh.Passwords {
-	if _, ok := person(a.c); ok && command == "" {
+func (a *prompter) passwords(command string) ssh.Passwords {
+	if _, ok := terminalInput(a.c); ok && command == "" {
 		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
 	}
 	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {

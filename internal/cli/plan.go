@@ -99,7 +99,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
 	c.Flags().BoolVar(&f.force, "force", false,
 		"preview what \"kubewright apply --force\" would do")
-	c.Flags().StringVar(&f.to, "to", "",
+	c.Flags().StringVar(&f.upgradeTo, "to", "",
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")

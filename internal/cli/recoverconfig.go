@@ -48,24 +48,24 @@ the result to a new file, pass --out.`,
 			case healthy && !c.Flags().Changed("out"):
 				out = "-" // the default path holds the bad cluster file
 			}
-			in, host, err := whoRemembers(c, args, from, key)
+			in, host, err := recoverySource(c, args, from, key)
 			if err != nil {
 				return err
 			}
 			if _, err := os.Lstat(out); out != "-" && err == nil {
-				return thereAlready(out) // fail before connecting to the host
+				return fileExistsError(out) // fail before connecting to the host
 			}
-			f.planes = host == ""
+			f.onlyControlPlanes = host == ""
 			w, err := f.open(c, in, "recover the file of")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
-			var r converge.Remembered
+			var r converge.StoredConfig
 			if healthy {
 				r, err = w.LastHealthy(c.Context())
 			} else {
-				r, err = w.Remembered(c.Context(), host, false)
+				r, err = w.StoredConfig(c.Context(), host, false)
 			}
 			if err != nil {
 				return err
@@ -86,12 +86,12 @@ the result to a new file, pass --out.`,
 
 // recoverySource returns a cluster file that lists the hosts to query. With --from, the file is generated and host is
 // the name of its only host. Otherwise, it is the user's file and host is empty.
-func whoRemembers(c *cobra.Command, args []string, from, key string) (in input, host string, err error) {
+func recoverySource(c *cobra.Command, args []string, from, key string) (in input, host string, err error) {
 	if from == "" {
 		in, err = readInput(c, args, false)
 		return in, "", err
 	}
-	host, text, err := fileOfOne(from, key)
+	host, text, err := singleHostFile(from, key)
 	if err != nil {
 		return in, "", usageError{fmt.Errorf("--from %q: %w", from, err)}
 	}
@@ -100,7 +100,7 @@ func whoRemembers(c *cobra.Command, args []string, from, key string) (in input, 
 
 // singleHostFile generates a cluster file that contains only the host given with --from. It also returns the host's
 // name in that file.
-func fileOfOne(from, key string) (host, text string, err error) {
+func singleHostFile(from, key string) (host, text string, err error) {
 	h, err := draft.ParseHost(from)
 	if err != nil {
 		return "", "", fmt.Errorf("%w; expected [USER@]HOST[:PORT]", err)
@@ -118,7 +118,7 @@ func fileOfOne(from, key string) (host, text string, err error) {
 }
 
 // writeRecovered writes the recovered cluster file, and prints warnings and the next step.
-func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy bool) error {
+func writeRecovered(c *cobra.Command, r converge.StoredConfig, out string, healthy bool) error {
 	if out == "-" {
 		if _, err := c.OutOrStdout().Write(r.File); err != nil {
 			return err
@@ -131,7 +131,7 @@ func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy
 		return fmt.Errorf(
 			"the file was recovered, but this version of Kubewright cannot parse it:\n%w", err)
 	}
-	if err := warnOfRecovered(c.ErrOrStderr(), spec, r, filepath.Dir(out)); err != nil {
+	if err := warnAboutRecovered(c.ErrOrStderr(), spec, r, filepath.Dir(out)); err != nil {
 		return err
 	}
 	if out == "-" {
@@ -143,15 +143,15 @@ func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"%s: cluster %s, %s, %s. To compare it with the cluster, run:\n\n  kubewright plan%s\n",
-		out, spec.Name, count(len(spec.Hosts), "host"), when, unlessDefault(out))
+		out, spec.Name, count(len(spec.Hosts), "host"), when, fileArgument(out))
 	return err
 }
 
 // warnAboutRecovered warns about hosts that differ from the recovered file, and about referenced files that are missing
 // locally.
-func warnOfRecovered(say io.Writer, spec *v1alpha1.Cluster, r converge.Remembered, dir string) error {
+func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r converge.StoredConfig, dir string) error {
 	for _, d := range converge.Differences(spec, r.Inventory) {
-		if _, err := fmt.Fprintf(say, "Warning: %s\n", d); err != nil {
+		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func warnOfRecovered(say io.Writer, spec *v1alpha1.Cluster, r converge.Remembere
 		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
 			continue
 		}
-		if _, err := fmt.Fprintf(say, "Warning: %s refers to %s, which is missing: %s\n", n.Field, n.Path,
+		if _, err := fmt.Fprintf(out, "Warning: %s refers to %s, which is missing: %s\n", n.Field, n.Path,
 			n.Lost); err != nil {
 			return err
 		}

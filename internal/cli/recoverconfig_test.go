@@ -25,7 +25,7 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 		{from: "", wrong: true}, {from: "@10.0.0.1", wrong: true}, {from: "a@", wrong: true},
 		{from: "10.0.0.1:x", wrong: true}, {from: "10.0.0.1:0", wrong: true}, {from: "a b", wrong: true},
 	} {
-		host, text, err := fileOfOne(c.from, "~/k")
+		host, text, err := singleHostFile(c.from, "~/k")
 		if c.wrong {
 			if err == nil {
 				t.Errorf("%q was accepted as host %s", c.from, host)
@@ -50,20 +50,20 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 func TestRecoverConfigInVain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
-	if out, err := said("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
+	if out, err := runCLI("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
 		exitCode(err) != exitFailed || !strings.Contains(err.Error(), "the key no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
 	for _, args := range [][]string{{"--from", "a b"}, {"--from", "10.0.0.1", "more"}, {}, {"--last-healthy"},
 		{"--last-healthy", "--from", "10.0.0.1", "more"}} {
-		if out, err := said(append([]string{"recover-config"}, args...)...); err == nil || exitCode(err) != exitUsage {
+		if out, err := runCLI(append([]string{"recover-config"}, args...)...); err == nil || exitCode(err) != exitUsage {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
 	}
 	if err := os.WriteFile("cluster.yaml", []byte("mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := said("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
+	if out, err := runCLI("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
 		exitCode(err) != exitUsage || !strings.Contains(err.Error(), "is there already") {
 		t.Errorf("with an existing file: %s%v", out, err)
 	}
@@ -77,7 +77,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	if err := os.WriteFile("here", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := converge.Remembered{File: []byte(file),
+	r := converge.StoredConfig{File: []byte(file),
 		Inventory: facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c1", Address: "10.0.0.7",
 			Roles: []string{"control-plane"}}}}}
 	for _, where := range []string{"prod.yaml", "-"} {

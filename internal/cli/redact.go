@@ -18,7 +18,7 @@ import (
 var removed = []byte("[removed]")
 
 // secretName matches the end of a name whose value is secret: DB_PASSWORD, --token, secretKey, AWS_SECRET_ACCESS_KEY.
-const word = `(?:password|passwd|passphrase|secret|token|auth|key-data|` +
+const secretName = `(?:password|passwd|passphrase|secret|token|auth|key-data|` +
 	`(?:api|access|private|signing|encryption|certificate)[_-]?key)(?:[_.-]?(?:key|value|data|hash|base64))*`
 
 // secrets returns patterns that match keys, tokens and passwords. If a pattern has a capture group, only the group is
@@ -38,9 +38,9 @@ var secrets = sync.OnceValue(func() []*regexp.Regexp {
 		regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]+`),
 		regexp.MustCompile(`(?i)\b(?:bearer|basic) ([A-Za-z0-9+/._~=-]{8,})`),
 		regexp.MustCompile(`://[^/\s:@"']+:([^/\s@"']+)@`), // a password in a URL
-		regexp.MustCompile(`(?i)` + word + `\\*["']?\s*[:=]\s*\\*"([^"\\]+)`),
-		regexp.MustCompile(`(?i)` + word + `["']?\s*[:=]\s*'([^']+)`),
-		regexp.MustCompile(`(?i)` + word + `\\*["']?\s*[:=]\s*([^\s"'\\,;{}\[\]]{6,})`),
+		regexp.MustCompile(`(?i)` + secretName + `\\*["']?\s*[:=]\s*\\*"([^"\\]+)`),
+		regexp.MustCompile(`(?i)` + secretName + `["']?\s*[:=]\s*'([^']+)`),
+		regexp.MustCompile(`(?i)` + secretName + `\\*["']?\s*[:=]\s*([^\s"'\\,;{}\[\]]{6,})`),
 		regexp.MustCompile(`(?i)--?[a-z-]*(?:password|token|secret|(?:secret|access|certificate)-key)\s+([^\s"'-][^\s"']{5,})`),
 		// container environment variables
 		regexp.MustCompile(

@@ -91,14 +91,14 @@ func fileFields(t *testing.T) []string {
 }
 
 // jsonOutputs returns a sample of the value that each command prints as JSON.
-func printed() map[string]any {
+func jsonOutputs() map[string]any {
 	return map[string]any{
 		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": converge.Status{}, "check": converge.Checks{},
 		"doctor":    converge.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": authorization{}, "backup list": converge.KeptBackup{}, "bundle prune": bundle.Unneeded{},
-		"certificates": converge.CertificateList{}, "explain": explained{}, "import": importer.Report{},
-		"join-command": converge.Joining{}, "node add": edited{}, "node list": kubeapi.NodeFound{},
+		"certificates": converge.CertificateList{}, "explain": fieldDoc{}, "import": importer.Report{},
+		"join-command": converge.JoinInfo{}, "node add": editResult{}, "node list": kubeapi.NodeFound{},
 		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": programVersion{},
 	}
 }
@@ -133,7 +133,7 @@ func fields(path string, t reflect.Type, within []reflect.Type) (all []string) {
 
 func TestReleasedInterfaces(t *testing.T) {
 	var outputs []string
-	for command, value := range printed() {
+	for command, value := range jsonOutputs() {
 		outputs = append(outputs, fields(command+" ", reflect.TypeOf(value), nil)...)
 	}
 	for name, has := range map[string][]string{"commands": commandLine(newRoot(nil)), "cluster-file": fileFields(t),

@@ -46,7 +46,7 @@ resume.`,
 				return err
 			}
 			if !yes {
-				if err := mayAsk(c, f.output); err != nil {
+				if err := requireInteractive(c, f.output); err != nil {
 					return err
 				}
 			}
@@ -58,7 +58,7 @@ resume.`,
 			defer w.Close()
 			names := args
 			if all {
-				names = w.Known()
+				names = w.ResettableHosts()
 			}
 			err = reset(c, w, names, forget, !yes)
 			w.end(err)
@@ -85,8 +85,8 @@ resume.`,
 }
 
 // reset resets or forgets hosts. If confirm is true, it asks for confirmation first.
-func reset(c *cobra.Command, w *work, names []string, forget, asks bool) error {
-	known := w.Known()
+func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm bool) error {
+	known := w.ResettableHosts()
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return usageError{fmt.Errorf(
@@ -101,7 +101,7 @@ func reset(c *cobra.Command, w *work, names []string, forget, asks bool) error {
 			"Forget %s? Everything that Kubewright installed on %s will remain, and resetting this cluster will no "+
 				"longer remove it. Plans will stop mentioning forgotten hosts.", all, hosts)
 	}
-	if asks {
+	if confirm {
 		w.view.Pause()
 		err := ask(c, question, converge.ErrDeclined)
 		w.view.Resume()

@@ -24,7 +24,7 @@ func TestOutcomes(t *testing.T) {
 		{fmt.Errorf("connecting: %w", context.Canceled), "interrupted"},
 	} {
 		var events []event.Event
-		w := &work{events: func(v event.Event) { events = append(events, v) }}
+		w := &clusterSession{events: func(v event.Event) { events = append(events, v) }}
 		w.event(event.Event{Kind: event.RunStarted})
 		w.end(c.err)
 		if r := run.MakeReport(events); r.Outcome != c.want {

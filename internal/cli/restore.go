@@ -19,7 +19,7 @@ import (
 
 func newRestore(components Components) *cobra.Command {
 	f := &clusterFlags{components: components}
-	var consent typedName
+	var consent nameConfirmation
 	var file, identity string
 	c := &cobra.Command{
 		Use:   "restore BACKUP",
@@ -64,7 +64,7 @@ restore, run the command again.`,
 				return err
 			}
 			defer w.Close()
-			err = restore(c, w, args[0], keys, func(r converge.Restoration) error {
+			err = restore(c, w, args[0], keys, func(r converge.RestorePreview) error {
 				w.view.Pause()
 				defer w.view.Resume()
 				if f.output == "text" {
@@ -117,7 +117,7 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 }
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
-func restore(c *cobra.Command, w *work, name string, keys backup.KeyFile, ask func(converge.Restoration) error) error {
+func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, ask func(converge.RestorePreview) error) error {
 	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
 		name = begun // resume with the same backup, even if a newer one exists by now
 	}
@@ -129,7 +129,7 @@ func restore(c *cobra.Command, w *work, name string, keys backup.KeyFile, ask fu
 	if err != nil {
 		return err
 	}
-	return fetched(c.Context(), w, k, from)
+	return withDownloadedBackup(c.Context(), w, k, from)
 }
 
 // writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file
@@ -183,7 +183,7 @@ func hasVolumes(o backup.Objects) bool {
 }
 
 // showRestoration prints what the restore will do and what will be lost.
-func showRestoration(out io.Writer, r converge.Restoration, now time.Time) error {
+func showRestoration(out io.Writer, r converge.RestorePreview, now time.Time) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n", r.Backup.Cluster,
 		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)

@@ -48,7 +48,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		if err := os.WriteFile(key, c.key, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, err := said("restore", stored+c.backup+"/prod-20261220T130000Z-m1.backup", "-i", key, "-f", file)
+		out, err := runCLI("restore", stored+c.backup+"/prod-20261220T130000Z-m1.backup", "-i", key, "-f", file)
 		if err != nil {
 			out += err.Error()
 		}
@@ -61,10 +61,10 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 
 func TestBackupKeyWithoutCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if out, err := said("backup", "key", "k"); err != nil || !strings.Contains(out, "backup key k --record-signer") {
+	if out, err := runCLI("backup", "key", "k"); err != nil || !strings.Contains(out, "backup key k --record-signer") {
 		t.Fatalf("%s%v", out, err)
 	}
-	if _, err := said("backup", "key", "k", "--record-signer"); exitCode(err) != exitUsage {
+	if _, err := runCLI("backup", "key", "k", "--record-signer"); exitCode(err) != exitUsage {
 		t.Errorf("recording a signer without a cluster file: %v", err)
 	}
 	if _, err := readKeyFile("k"); err != nil {

@@ -30,13 +30,13 @@ func TestDrawRun(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	out, err := said("runs", "show", "--html", "-")
+	out, err := runCLI("runs", "show", "--html", "-")
 	if err != nil || !strings.HasPrefix(out, "<!doctype html>") ||
 		!strings.Contains(out, "apply 20260302-120000-bbbbbb") {
 		t.Errorf("standard output is %.100q, %v", out, err)
 	}
 	file := filepath.Join(dir, "run.html")
-	out, err = said("runs", "show", "20260301-120000-aaaaaa", "--html", file)
+	out, err = runCLI("runs", "show", "20260301-120000-aaaaaa", "--html", file)
 	if want := file + " shows run 20260301-120000-aaaaaa; open it in a browser\n"; err != nil || out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
@@ -47,10 +47,10 @@ func TestDrawRun(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
 	}
-	if _, err := said("runs", "show", "--html", "-", "--output", "json"); exitCode(err) != exitUsage {
+	if _, err := runCLI("runs", "show", "--html", "-", "--output", "json"); exitCode(err) != exitUsage {
 		t.Errorf("as HTML and JSON: %v", err)
 	}
-	if _, err := said("runs", "show", "--html", filepath.Join(dir, "none", "run.html")); err == nil ||
+	if _, err := runCLI("runs", "show", "--html", filepath.Join(dir, "none", "run.html")); err == nil ||
 		!strings.Contains(err.Error(), "writing the picture of run 20260302-120000-bbbbbb") {
 		t.Errorf("writing to a missing directory: %v", err)
 	}

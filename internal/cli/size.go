@@ -19,9 +19,9 @@ import (
 
 // sizeFlags holds the flags of the size command.
 type sizeFlags struct {
-	nodes, pods                                int
-	worker, kubeReserved, systemReserved, evic map[string]string
-	output                                     string
+	nodes, pods                                    int
+	worker, kubeReserved, systemReserved, eviction map[string]string
+	output                                         string
 }
 
 func newSize() *cobra.Command {
@@ -65,11 +65,11 @@ The output is a valid cluster file with example names and addresses. The recomme
 					Allocatable map[string]string `json:"allocatable,omitempty"`
 				}{s, left})
 			}
-			in := sized(s)
+			in := exampleCluster(s)
 			in.Version, in.Kubelet = newestKubernetes(c.Context()), kubelet
 			file, err := draft.File(in)
 			if err != nil {
-				return notAFile(in, err)
+				return draftError(in, err)
 			}
 			return showSize(c.OutOrStdout(), s, f.pods, left, file)
 		},
@@ -82,7 +82,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 		"resources reserved for Kubernetes, as in kubelet.kubeReserved")
 	p.StringToStringVar(&f.systemReserved, "system-reserved", nil,
 		"resources reserved for the system, as in kubelet.systemReserved")
-	p.StringToStringVar(&f.evic, "eviction", map[string]string{"memory": "100Mi", "disk": "10%"},
+	p.StringToStringVar(&f.eviction, "eviction", map[string]string{"memory": "100Mi", "disk": "10%"},
 		"hard eviction thresholds, as in kubelet.evictionHard")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	return c
@@ -93,8 +93,8 @@ const diskResource = "ephemeral-storage"
 
 // kubelet returns the kubelet settings for the cluster file, and a worker's allocatable resources (nil without
 // --worker). If evict is true, the settings include the eviction thresholds.
-func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]string, err error) {
-	has, err := quantities("--worker", f.worker, nil)
+func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[string]string, err error) {
+	has, err := parseQuantities("--worker", f.worker, nil)
 	if err != nil {
 		return k, nil, err
 	}
@@ -104,22 +104,22 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 		}
 	}
 	n := sizing.Node{CPU: has["cpu"], Memory: has["memory"], Disk: has[diskResource]}
-	if n.KubeReserved, err = quantities("--kube-reserved", f.kubeReserved, nil); err != nil {
+	if n.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, nil); err != nil {
 		return k, nil, err
 	}
-	if n.SystemReserved, err = quantities("--system-reserved", f.systemReserved, nil); err != nil {
+	if n.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, nil); err != nil {
 		return k, nil, err
 	}
-	thresholds, err := quantities("--eviction", f.evic, map[string]resource.Quantity{"memory": n.Memory,
+	thresholds, err := parseQuantities("--eviction", f.eviction, map[string]resource.Quantity{"memory": n.Memory,
 		diskResource: n.Disk})
 	if err != nil {
 		return k, nil, err
 	}
 	n.EvictionMemory, n.EvictionDisk = thresholds["memory"], thresholds[diskResource]
-	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: texts(n.KubeReserved), SystemReserved: texts(n.SystemReserved)}
+	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved), SystemReserved: formatQuantities(n.SystemReserved)}
 	if evict {
 		k.EvictionHard = map[string]string{}
-		for name, amount := range f.evic {
+		for name, amount := range f.eviction {
 			signal := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
 				diskResource: "nodefs.available"}[name]
 			if signal == "" {
@@ -132,11 +132,11 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 		return k, nil, nil
 	}
 	cpu, memory, disk, err := n.Allocatable()
-	return k, texts(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
+	return k, formatQuantities(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
 }
 
 // formatQuantities converts quantities to the strings used in the cluster file.
-func texts(amounts map[string]resource.Quantity) map[string]string {
+func formatQuantities(amounts map[string]resource.Quantity) map[string]string {
 	list := map[string]string{}
 	for name, q := range amounts {
 		list[name] = q.String()
@@ -146,10 +146,10 @@ func texts(amounts map[string]resource.Quantity) map[string]string {
 
 // parseQuantities parses a flag's values by resource name. A percentage is allowed only for a resource whose total is
 // in totals.
-func quantities(flag string, said map[string]string, of map[string]resource.Quantity) (map[string]resource.Quantity,
+func parseQuantities(flag string, values map[string]string, totals map[string]resource.Quantity) (map[string]resource.Quantity,
 	error) {
 	list := map[string]resource.Quantity{}
-	for name, text := range said {
+	for name, text := range values {
 		if name == "disk" {
 			name = diskResource
 		}
@@ -157,7 +157,7 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 			return nil, fmt.Errorf("%s: unknown resource %q; expected cpu, memory or disk", flag, name)
 		}
 		percent, isPercent := strings.CutSuffix(text, "%")
-		if whole, known := of[name]; isPercent && known {
+		if whole, known := totals[name]; isPercent && known {
 			p, err := strconv.ParseFloat(percent, 64)
 			if err != nil || p < 0 || p > 100 {
 				return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 500Mi, or a percentage", flag, name, text)
@@ -175,23 +175,23 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 }
 
 // exampleCluster returns a draft cluster of the given size, with example names and addresses.
-func sized(s sizing.Size) draft.Input {
+func exampleCluster(s sizing.Size) draft.Input {
 	in := draft.Input{Name: "kubernetes", ControlPlanes: 1,
 		Network: v1alpha1.Network{PodRanges: []string{s.PodRange.String()}, NodeMask: s.NodeMask}}
-	in.Hosts = append(in.Hosts, several("cp", s.ControlPlanes, netip.AddrFrom4([4]byte{192, 0, 2, 11})))
+	in.Hosts = append(in.Hosts, exampleHosts("cp", s.ControlPlanes, netip.AddrFrom4([4]byte{192, 0, 2, 11})))
 	if s.EtcdHosts > 0 {
-		in.Hosts = append(in.Hosts, several("etcd", s.EtcdHosts, netip.AddrFrom4([4]byte{192, 0, 2, 31})))
+		in.Hosts = append(in.Hosts, exampleHosts("etcd", s.EtcdHosts, netip.AddrFrom4([4]byte{192, 0, 2, 31})))
 		in.EtcdHosts = 1
 	}
 	if workers := s.Nodes - s.ControlPlanes; workers > 0 {
-		in.Hosts = append(in.Hosts, several("worker", workers, netip.AddrFrom4([4]byte{198, 51, 100, 1})))
+		in.Hosts = append(in.Hosts, exampleHosts("worker", workers, netip.AddrFrom4([4]byte{198, 51, 100, 1})))
 	}
 	return in
 }
 
 // exampleHosts returns n hosts, as a range if n is greater than 1. The addresses cannot reach real machines: they come
 // from a documentation /24 (RFC 5737) or, if that is too small, are names under .example (RFC 2606).
-func several(name string, n int, first netip.Addr) draft.Host {
+func exampleHosts(name string, n int, first netip.Addr) draft.Host {
 	if n == 1 {
 		return draft.Host{Name: name + "1", Address: first.String()}
 	}

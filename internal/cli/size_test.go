@@ -10,7 +10,7 @@ import (
 )
 
 func TestSize(t *testing.T) {
-	out, err := said("size", "--nodes", "200", "--worker", "cpu=32,memory=64Gi,disk=100Gi", "--kube-reserved",
+	out, err := runCLI("size", "--nodes", "200", "--worker", "cpu=32,memory=64Gi,disk=100Gi", "--kube-reserved",
 		"cpu=1,memory=2Gi,disk=1Gi",
 		"--system-reserved", "cpu=1,memory=1Gi,disk=1Gi", "--eviction", "memory=500Mi,disk=10%")
 	if err != nil {
@@ -22,7 +22,7 @@ func TestSize(t *testing.T) {
 			t.Errorf("the output\n%s\nlacks %q", out, want)
 		}
 	}
-	out, err = said("size", "--nodes", "5000", "--pods", "30", "-o", "json")
+	out, err = runCLI("size", "--nodes", "5000", "--pods", "30", "-o", "json")
 	var s struct {
 		EtcdHosts, NodeMask int
 		PodRange            string
@@ -41,7 +41,7 @@ func TestSize(t *testing.T) {
 		{"size", "--nodes", "5", "--kube-reserved", "cpu=lots"}, {"size", "--nodes", "5", "--eviction", "memory=lots"},
 		{"size", "--nodes", "5", "--eviction", "cpu=1"},
 	} {
-		if out, err := said(args...); err == nil || exitCode(err) != exitUsage {
+		if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage {
 			t.Errorf("%q: %s%v, exit code %d", args, out, err, exitCode(err))
 		}
 	}
@@ -57,7 +57,7 @@ func TestSizeIsAFile(t *testing.T) {
 		{"--nodes 200 --pods 200", 3, 3, 197}, {"--nodes 5000 --pods 60", 3, 5, 4997}, {"--nodes 5000 --pods 254", 3, 5,
 			4997},
 	} {
-		out, err := said(append([]string{"size"}, strings.Fields(test.args)...)...)
+		out, err := runCLI(append([]string{"size"}, strings.Fields(test.args)...)...)
 		c, invalid := v1alpha1.Parse("cluster.yaml", []byte(out))
 		if err != nil || invalid != nil {
 			t.Errorf("%s: %v, %v\n%s", test.args, err, invalid, out)
@@ -79,12 +79,12 @@ func TestSizeIsAFile(t *testing.T) {
 			t.Errorf("%s: the file has %v", test.args, roles)
 		}
 	}
-	out, err := said("size", "--nodes", "20", "--kube-reserved", "cpu=1,memory=2Gi", "--system-reserved", "disk=1Gi",
+	out, err := runCLI("size", "--nodes", "20", "--kube-reserved", "cpu=1,memory=2Gi", "--system-reserved", "disk=1Gi",
 		"--eviction", "memory=500Mi,disk=10%")
 	if want := `kubelet: {evictionHard: {memory.available: 500Mi, nodefs.available: 10%}, kubeReserved: {cpu: "1", memory: 2Gi}, maxPods: 110, systemReserved: {ephemeral-storage: 1Gi}}`; err != nil || !strings.Contains(out, want) {
 		t.Errorf("the reservations are missing from the file: %v\n%s", err, out)
 	}
-	if _, err := said("size"); err == nil || !strings.Contains(err.Error(), "--nodes") {
+	if _, err := runCLI("size"); err == nil || !strings.Contains(err.Error(), "--nodes") {
 		t.Errorf("without a number of nodes: %v", err)
 	}
 }

@@ -78,7 +78,7 @@ more.`,
 				return err
 			}
 			w.Close()
-			return f.answer(c, s, s.Healthy, func(out io.Writer) error { return showStatus(out, s) })
+			return f.printResult(c, s, s.Healthy, func(out io.Writer) error { return showStatus(out, s) })
 		},
 	}
 	f.addOutput(c, "o")
@@ -107,7 +107,7 @@ func showStatus(out io.Writer, s converge.Status) error {
 		}
 		fmt.Fprintln(out)
 	}
-	for _, line := range statusSums(s) {
+	for _, line := range statusSummary(s) {
 		fmt.Fprintln(out, line)
 	}
 	if s.Capacity != nil && len(s.Capacity.Hints) > 0 {
@@ -122,7 +122,7 @@ func showStatus(out io.Writer, s converge.Status) error {
 }
 
 // statusSummary returns the summary lines of a status, one for each topic.
-func statusSums(s converge.Status) []string {
+func statusSummary(s converge.Status) []string {
 	list := []string{fmt.Sprintf("Etcd: %s.", s.Etcd.Text())}
 	if s.EtcdEvents != nil {
 		list = append(list, fmt.Sprintf("Etcd for events: %s.", s.EtcdEvents.Text()))

@@ -46,7 +46,7 @@ func (t *statusTable) add(states []converge.Health, format string, args ...any) 
 func statusTables(s converge.Status) []statusTable {
 	nodes := statusTable{head: "NODE\tSTATE\tROLES\tVERSION\tRUNTIME\tADDRESS"}
 	for _, n := range s.Nodes {
-		state := stateOf(n.State)
+		state := stateText(n.State)
 		if n.Cordoned {
 			state += ", cordoned"
 		}
@@ -70,7 +70,7 @@ func statusTables(s converge.Status) []statusTable {
 	if len(s.Addons) > 0 {
 		inside := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
-			inside.add([]converge.Health{a.State}, "%s\t%s", a.Name, stateOf(a.State))
+			inside.add([]converge.Health{a.State}, "%s\t%s", a.Name, stateText(a.State))
 		}
 		tables = append(tables, inside)
 	}
@@ -81,7 +81,7 @@ func statusTables(s converge.Status) []statusTable {
 func memberTable(head string, e converge.EtcdStatus) statusTable {
 	t := statusTable{head: head + "\tSTATE\tROLE\tVERSION\tDATABASE"}
 	for _, m := range e.Members {
-		t.add([]converge.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateOf(m.State), memberRole(m),
+		t.add([]converge.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateText(m.State), memberRole(m),
 			orDash(m.Version), memberDatabase(m))
 	}
 	return t
@@ -109,7 +109,7 @@ func memberDatabase(m converge.MemberStatus) string {
 	return size(m.Size)
 }
 
-func stateOf(h converge.Health) string {
+func stateText(h converge.Health) string {
 	switch h {
 	case converge.Healthy:
 		return "healthy"
@@ -121,9 +121,9 @@ func stateOf(h converge.Health) string {
 
 func programState(p converge.ProgramStatus) string {
 	if p.State == converge.Healthy && p.Version != "" {
-		return stateOf(p.State) + ", " + p.Version
+		return stateText(p.State) + ", " + p.Version
 	}
-	return stateOf(p.State)
+	return stateText(p.State)
 }
 
 func orDash(s string) string { return cmp.Or(s, "-") }

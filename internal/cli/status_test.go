@@ -36,13 +36,13 @@ func TestShowStatus(t *testing.T) {
 			if err := showStatus(&out, s); err != nil {
 				t.Fatal(err)
 			}
-			sameText(t, name+".golden", out.String())
+			compareGolden(t, name+".golden", out.String())
 		})
 	}
 }
 
 // compareGolden compares output with a golden file.
-func sameText(t *testing.T, name, got string) {
+func compareGolden(t *testing.T, name, got string) {
 	t.Helper()
 	golden := filepath.Join("testdata", name)
 	if *update {

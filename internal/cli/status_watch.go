@@ -25,7 +25,7 @@ import (
 const defaultInterval = 5 * time.Second
 
 // watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
-func watchStatus(c *cobra.Command, output string, w *work, every time.Duration) error {
+func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.Duration) error {
 	begin, show := func() {}, printStatuses(c, output)
 	out, isFile := c.OutOrStdout().(*os.File)
 	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
@@ -63,15 +63,15 @@ func printStatuses(c *cobra.Command, output string) func(converge.Status) error 
 
 // drawStatuses returns callbacks that draw each status over the previous one.
 func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(converge.Status) error) {
-	v := watched{every: every}
+	v := watchState{interval: every}
 	begin = func() {
-		v.looking = time.Now()
-		if !v.looked.IsZero() {
+		v.refreshingSince = time.Now()
+		if !v.updatedAt.IsZero() {
 			live.Show(v.rows)
 		}
 	}
 	show = func(s converge.Status) error {
-		v.status, v.looked, v.looking = s, time.Now(), time.Time{}
+		v.status, v.updatedAt, v.refreshingSince = s, time.Now(), time.Time{}
 		live.Show(v.rows)
 		return nil
 	}
@@ -79,29 +79,29 @@ func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(co
 }
 
 // watchState is the state of the --watch display.
-type watched struct {
-	status  converge.Status
-	looked  time.Time     // when status was received
-	looking time.Time     // start of the current refresh; zero between refreshes
-	every   time.Duration // pause between refreshes
+type watchState struct {
+	status          converge.Status
+	updatedAt       time.Time     // when status was received
+	refreshingSince time.Time     // start of the current refresh; zero between refreshes
+	interval        time.Duration // pause between refreshes
 }
 
 // rows renders the display to fit within the terminal. It shows the age of the status, the summary, the problems, and
 // then as much of the tables as fits, unhealthy rows first.
-func (v watched) rows(now time.Time, width, height int) []ui.Row {
+func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	width, room := max(1, width-1), max(1, height-1)
-	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.looked.Format(time.TimeOnly),
-		ui.Elapsed(now.Sub(v.looked)))
-	if v.looking.IsZero() {
-		head += fmt.Sprintf("every %s", ui.Elapsed(v.every))
+	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.updatedAt.Format(time.TimeOnly),
+		ui.Elapsed(now.Sub(v.updatedAt)))
+	if v.refreshingSince.IsZero() {
+		head += fmt.Sprintf("every %s", ui.Elapsed(v.interval))
 	} else {
-		head += fmt.Sprintf("refreshing for %s", ui.Elapsed(now.Sub(v.looking)))
+		head += fmt.Sprintf("refreshing for %s", ui.Elapsed(now.Sub(v.refreshingSince)))
 	}
 	rows := []ui.Row{{Text: head}}
 	if room > 2 {
 		rows = append([]ui.Row{{}}, rows...) // the cursor's line
 	}
-	sums := append([]string{nodesText(v.status)}, statusSums(v.status)...)
+	sums := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
 	// Drop the summary to make room for problems, unless the problems would not all fit anyway.
 	const few = 6 // findings
 	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1

@@ -30,7 +30,7 @@ func readStatus(t *testing.T, name string) converge.Status {
 }
 
 // largeStatus returns the status of a 500-node cluster in which the given number of nodes are down.
-func wide(t *testing.T, down int) converge.Status {
+func largeStatus(t *testing.T, down int) converge.Status {
 	s := readStatus(t, "well")
 	for i := len(s.Nodes); i < 500; i++ {
 		s.Nodes = append(s.Nodes, converge.NodeStatus{
@@ -51,14 +51,14 @@ func wide(t *testing.T, down int) converge.Status {
 
 var watchTime = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
-func watchedAt(s converge.Status) watched {
-	return watched{status: s, looked: watchTime, every: 5 * time.Second}
+func watchedAt(s converge.Status) watchState {
+	return watchState{status: s, updatedAt: watchTime, interval: 5 * time.Second}
 }
 
 func TestWatchRows(t *testing.T) {
 	for name, s := range map[string]converge.Status{
 		"well": readStatus(t, "well"), "broken": readStatus(t, "broken"), "quorum-lost": readStatus(t, "quorum-lost"),
-		"500-nodes": wide(t, 2), "500-nodes-down": wide(t, 60),
+		"500-nodes": largeStatus(t, 2), "500-nodes-down": largeStatus(t, 60),
 	} {
 		for _, size := range [][2]int{{40, 20}, {80, 24}, {200, 50}} {
 			v := watchedAt(s)
@@ -91,7 +91,7 @@ func TestWatchRows(t *testing.T) {
 func TestWatchRowsFit(t *testing.T) {
 	for _, name := range []string{"well", "broken", "no-cluster", "warnings"} {
 		v := watchedAt(readStatus(t, name))
-		v.looking = watchTime.Add(5 * time.Second)
+		v.refreshingSince = watchTime.Add(5 * time.Second)
 		for width := 1; width < 210; width += 1 + width/4 {
 			for height := 1; height < 80; height++ {
 				rows := v.rows(watchTime.Add(30*time.Second), width, height)

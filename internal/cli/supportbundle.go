@@ -87,7 +87,7 @@ const runsKept = 5
 
 // gather adds all available diagnostics to the archive. For hosts and logs that cannot be read, it adds the error
 // instead.
-func gather(ctx context.Context, a *archive, w *work, in input) error {
+func gather(ctx context.Context, a *archive, w *clusterSession, in input) error {
 	a.passwords = w.cluster.Passwords()
 	a.addConfiguration("cluster.yaml", in.content)
 	d, err := w.Diagnose(ctx, w.noBundle)
@@ -104,13 +104,13 @@ func gather(ctx context.Context, a *archive, w *work, in input) error {
 	hosts, missing := w.Facts()
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		count(len(hosts), "host"))})
-	logs := make([][]file, len(w.cluster.Hosts))
+	logs := make([][]archiveFile, len(w.cluster.Hosts))
 	var gathering errgroup.Group
-	gathering.SetLimit(hostsAtOnce)
+	gathering.SetLimit(logConcurrency)
 	for i, h := range w.cluster.Hosts {
 		if _, answered := hosts[h.Name]; answered {
 			gathering.Go(func() error {
-				logs[i] = logsOf(ctx, w, h.Name)
+				logs[i] = collectLogs(ctx, w, h.Name)
 				return nil
 			})
 		}
@@ -136,33 +136,33 @@ func gather(ctx context.Context, a *archive, w *work, in input) error {
 
 const (
 	// logTimeout limits the time for collecting the logs of one host.
-	logTime = time.Minute
+	logTimeout = time.Minute
 	// logConcurrency limits how many hosts are queried in parallel, because all logs are held in memory.
-	hostsAtOnce = 16
+	logConcurrency = 16
 )
 
 // archiveFile is a file in a support bundle.
-type file struct {
+type archiveFile struct {
 	name    string
 	content []byte
 }
 
 // collectLogs returns the logs of a host's components. If they cannot be read, it returns a file that contains the
 // error.
-func logsOf(ctx context.Context, w *work, host string) []file {
-	limited, cancel := context.WithTimeout(ctx, logTime)
+func collectLogs(ctx context.Context, w *clusterSession, host string) []archiveFile {
+	limited, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	logs, err := w.Logs(limited, host)
 	if err != nil {
-		return []file{{"missing.txt", []byte(err.Error() + "\n")}}
+		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
 	}
-	var list []file
+	var list []archiveFile
 	for _, l := range logs {
 		text := "-- " + l.Source + "\n" + strings.Join(l.Lines, "\n") + "\n"
 		if l.Problem != "" {
 			text += "-- cannot read this log: " + l.Problem + "\n"
 		}
-		list = append(list, file{filepath.Base(l.Name) + ".log", []byte(text)})
+		list = append(list, archiveFile{filepath.Base(l.Name) + ".log", []byte(text)})
 	}
 	return list
 }

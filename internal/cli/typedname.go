@@ -11,28 +11,28 @@ import (
 
 // nameConfirmation confirms a destructive operation with the cluster name. Users type the name at a prompt, and scripts
 // pass --yes and --cluster.
-type typedName struct {
+type nameConfirmation struct {
 	yes  bool
 	name string
 }
 
 // check returns a usage error if only one of --yes and --cluster is set, or if a prompt is needed but impossible.
 // Commands call it before they do any work.
-func (n typedName) check(c *cobra.Command, output string) error {
+func (n nameConfirmation) check(c *cobra.Command, output string) error {
 	if n.yes != (n.name != "") {
 		return usageError{errors.New("to skip the prompt, pass both --yes and --cluster NAME")}
 	}
 	if n.yes {
 		return nil
 	}
-	if _, ok := person(c); !ok || output == "json" {
+	if _, ok := terminalInput(c); !ok || output == "json" {
 		return usageError{fmt.Errorf("%w: pass --yes and --cluster NAME", errNonInteractive)}
 	}
 	return nil
 }
 
 // checkName returns a usage error if --cluster does not match the name in the cluster file.
-func (n typedName) fits(file, cluster string) error {
+func (n nameConfirmation) checkName(file, cluster string) error {
 	if n.yes && n.name != cluster {
 		return usageError{fmt.Errorf("%s describes cluster %s, but --cluster is %s", file, cluster, n.name)}
 	}
@@ -40,7 +40,7 @@ func (n typedName) fits(file, cluster string) error {
 }
 
 // ask prompts for the cluster name, unless flags have already confirmed it.
-func (n typedName) ask(c *cobra.Command, cluster string) error {
+func (n nameConfirmation) ask(c *cobra.Command, cluster string) error {
 	if n.yes {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (n typedName) ask(c *cobra.Command, cluster string) error {
 
 // open validates the confirmation flags and opens a session for a destructive command. If --cluster does not match, it
 // fails before anything is changed.
-func (n typedName) open(c *cobra.Command, f *clusterFlags, file, doing string) (*work, error) {
+func (n nameConfirmation) open(c *cobra.Command, f *clusterFlags, file, doing string) (*clusterSession, error) {
 	if err := n.check(c, f.output); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (n typedName) open(c *cobra.Command, f *clusterFlags, file, doing string) (
 	if err != nil {
 		return nil, err
 	}
-	if err := n.fits(file, w.cluster.Name); err != nil {
+	if err := n.checkName(file, w.cluster.Name); err != nil {
 		w.end(err)
 		w.Close()
 		return nil, err

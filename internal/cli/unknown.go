@@ -34,7 +34,7 @@ func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string)
 	if !c.HasSubCommands() || len(args) == 0 {
 		return nil
 	}
-	advice := cmp.Or(commandLead(c.CommandPath(), args[0]), didYouMean(similarCommands(c, args[0])))
+	advice := cmp.Or(commandHint(c.CommandPath(), args[0]), didYouMean(similarCommands(c, args[0])))
 	if check(c, args[:1]) == nil {
 		if _, err := os.Stat(args[0]); err == nil || advice == "" {
 			return nil
@@ -63,7 +63,7 @@ func explainFlags(c *cobra.Command, err error) error {
 		}
 	})
 	has := func(flag string) bool { return c.Flag(flag) != nil }
-	return misused(c, err, cmp.Or(flagLead(c.CommandPath(), name, has), didYouMean(similar(name, names, "--"))))
+	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, has), didYouMean(similar(name, names, "--"))))
 }
 
 func misused(c *cobra.Command, err error, advice string) error {

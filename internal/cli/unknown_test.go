@@ -34,7 +34,7 @@ func TestWrongCommandsLeadOn(t *testing.T) {
 		"status --json": "--output json", "apply --verbose": "--full shows", "apply --limit w1": "for all hosts",
 		"plan --out": "needs an argument",
 	} {
-		out, err := said(strings.Fields(line)...)
+		out, err := runCLI(strings.Fields(line)...)
 		if exitCode(err) != exitUsage || out != "" || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s%v; want %s", line, out, err, want)
 			continue
@@ -52,14 +52,14 @@ func TestFileNamedLikeACommand(t *testing.T) {
 	if err := os.WriteFile("rotat", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := said("certificates", "rotat"); err == nil || !strings.Contains(err.Error(), "the file is empty") {
+	if _, err := runCLI("certificates", "rotat"); err == nil || !strings.Contains(err.Error(), "the file is empty") {
 		t.Error(err)
 	}
 }
 
 func TestVersionFlag(t *testing.T) {
-	want, _ := said("version")
-	if got, err := said("--version"); err != nil || got != want || !strings.HasPrefix(got, "kubewright ") {
+	want, _ := runCLI("version")
+	if got, err := runCLI("--version"); err != nil || got != want || !strings.HasPrefix(got, "kubewright ") {
 		t.Errorf("%s%v", got, err)
 	}
 }

@@ -78,7 +78,7 @@ func TestPlanWarns(t *testing.T) {
 func TestNoClusterFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, args := range [][]string{{"validate"}, {"plan"}, {"node", "list"}} {
-		if out, err := said(args...); exitCode(err) != exitUsage ||
+		if out, err := runCLI(args...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), "there is no cluster.yaml here; name a cluster file") {
 			t.Errorf("%q: %s%v", args, out, err)
 		}

@@ -35,7 +35,7 @@ func newVersion() *cobra.Command {
 			if output != "text" && output != "json" {
 				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
-			v := ofProgram(debug.ReadBuildInfo())
+			v := versionFromBuildInfo(debug.ReadBuildInfo())
 			releases, err := build.Releases("")
 			if err != nil {
 				return err
@@ -54,7 +54,7 @@ func newVersion() *cobra.Command {
 }
 
 // versionFromBuildInfo extracts the version information that the Go toolchain embedded in the binary.
-func ofProgram(info *debug.BuildInfo, ok bool) programVersion {
+func versionFromBuildInfo(info *debug.BuildInfo, ok bool) programVersion {
 	v := programVersion{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if !ok {
 		return v

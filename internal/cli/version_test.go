@@ -23,7 +23,7 @@ func TestVersion(t *testing.T) {
 		{"no version control information", &debug.BuildInfo{}, "unknown", "unknown"},
 		{"no build information", nil, "unknown", "unknown"},
 	} {
-		v := ofProgram(c.info, c.info != nil)
+		v := versionFromBuildInfo(c.info, c.info != nil)
 		v.Kubernetes = []string{"v1.37.3", "v1.36.8"}
 		var text bytes.Buffer
 		if err := v.show(&text); err != nil {

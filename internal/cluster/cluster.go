@@ -93,83 +93,83 @@ const MaxFile = 4 << 20
 // Load reads the files and passwords that a cluster file refers to. Relative paths are resolved against dir.
 func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, error) {
 	c := &Cluster{Cluster: spec}
-	var wrong []error
+	var errs []error
 	for i, r := range spec.Registries {
 		loaded := Registry{Registry: r}
 		if r.CA != "" {
 			content, err := readCertificates(dir, r.CA)
 			if err != nil {
-				wrong = append(wrong, fmt.Errorf("registries[%d].ca: %w", i, err))
+				errs = append(errs, fmt.Errorf("registries[%d].ca: %w", i, err))
 			}
 			loaded.CAs = content
 		}
 		if r.Credentials != nil {
 			password, err := password(ctx, *r.Credentials, dir)
 			if err != nil {
-				wrong = append(wrong, fmt.Errorf("registries[%d].credentials: %w", i, err))
+				errs = append(errs, fmt.Errorf("registries[%d].credentials: %w", i, err))
 			}
 			loaded.Password = password
 		}
 		c.Registries = append(c.Registries, loaded)
 	}
-	wrong = append(wrong, c.loadOwnRegistry(ctx, dir))
+	errs = append(errs, c.loadOwnRegistry(ctx, dir))
 	for i, f := range spec.Files {
 		content, err := readFile(dir, f.Source)
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("files[%d].source: %w", i, err))
+			errs = append(errs, fmt.Errorf("files[%d].source: %w", i, err))
 		}
 		c.Files = append(c.Files, File{f, content})
 	}
-	wrong = append(wrong, c.checkFlagFiles())
+	errs = append(errs, c.checkFlagFiles())
 	var err error
 	for i, s := range spec.Backup.S3 {
 		loaded := Store{S3Store: s}
 		if s.CA != "" {
 			if loaded.CAs, err = readCertificates(dir, s.CA); err != nil {
-				wrong = append(wrong, fmt.Errorf("backup.s3[%d].ca: %w", i, err))
+				errs = append(errs, fmt.Errorf("backup.s3[%d].ca: %w", i, err))
 			}
 		}
 		if loaded.SecretKey, err = password(ctx, s.Credentials, dir); err != nil {
-			wrong = append(wrong, fmt.Errorf("backup.s3[%d].credentials: %w", i, err))
+			errs = append(errs, fmt.Errorf("backup.s3[%d].credentials: %w", i, err))
 		}
 		c.Stores = append(c.Stores, loaded)
 	}
 	if spec.Etcd.External.Wanted() {
 		if c.EtcdAccess, err = readEtcdAccess(dir, spec.Etcd.External); err != nil {
-			wrong = append(wrong, err)
+			errs = append(errs, err)
 		}
 	}
 	if s := spec.Endpoint.Keepalived.Statistics; s.Wanted() {
 		if c.StatisticsPassword, err = password(ctx, s.Credentials, dir); err != nil {
-			wrong = append(wrong, fmt.Errorf("endpoint.keepalived.statistics.credentials: %w", err))
+			errs = append(errs, fmt.Errorf("endpoint.keepalived.statistics.credentials: %w", err))
 		}
 	}
 	if p := spec.Runtime.Proxy; p.Credentials.Username != "" {
 		if c.ProxyPassword, err = password(ctx, p.Credentials, dir); err != nil {
-			wrong = append(wrong, fmt.Errorf("runtime.proxy.credentials: %w", err))
+			errs = append(errs, fmt.Errorf("runtime.proxy.credentials: %w", err))
 		}
 	}
 	if m := spec.Monitoring; m.Wanted() {
 		if c.MonitoringPassword, err = password(ctx, m.Credentials, dir); err != nil {
-			wrong = append(wrong, fmt.Errorf("monitoring.credentials: %w", err))
+			errs = append(errs, fmt.Errorf("monitoring.credentials: %w", err))
 		}
 	}
 	if c.AuditPolicy, err = readAuditPolicy(dir, spec.Audit.Policy); err != nil {
-		wrong = append(wrong, fmt.Errorf("audit.policy: %w", err))
+		errs = append(errs, fmt.Errorf("audit.policy: %w", err))
 	}
 	if c.Corefile, err = readIfNamed(dir, spec.Addons.CoreDNS.Corefile); err != nil {
-		wrong = append(wrong, fmt.Errorf("addons.coreDNS.corefile: %w", err))
+		errs = append(errs, fmt.Errorf("addons.coreDNS.corefile: %w", err))
 	}
 	if c.CalicoManifest, err = readIfNamed(dir, spec.Network.Calico.Manifest); err != nil {
-		wrong = append(wrong, fmt.Errorf("network.calico.manifest: %w", err))
+		errs = append(errs, fmt.Errorf("network.calico.manifest: %w", err))
 	}
 	if c.PackageKeys, err = readPackageKeys(dir, spec.HostPreparation.PackageManagers); err != nil {
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	}
 	if c.OwnCAs, err = c.readOwnCAs(dir); err != nil {
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	}
-	return c, errors.Join(wrong...)
+	return c, errors.Join(errs...)
 }
 
 // readFile reads a file that the cluster file refers to.

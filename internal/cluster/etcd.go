@@ -80,7 +80,7 @@ func (c *Cluster) EtcdClusters() []EtcdCluster {
 func (e EtcdCluster) Events() bool { return e.Name == facts.EventsEtcd }
 
 // HasHost reports whether the named host is configured to run a member.
-func (e EtcdCluster) Carries(host string) bool {
+func (e EtcdCluster) HasHost(host string) bool {
 	return slices.ContainsFunc(e.Hosts, func(h v1alpha1.Host) bool { return h.Name == host })
 }
 

@@ -73,7 +73,7 @@ func (c *Cluster) AnonymousEverywhere() bool {
 // checkFlagFiles rejects user-supplied configuration files that override a setting which the control plane needs to
 // become healthy.
 func (c *Cluster) checkFlagFiles() error {
-	var wrong []error
+	var errs []error
 	var a authentication
 	source, err := c.flagFile(c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
 	if source != "" && err == nil && !(a.admits("/livez") && a.admits("/readyz")) {
@@ -81,7 +81,7 @@ func (c *Cluster) checkFlagFiles() error {
 			"restarting the API servers; expected %s", source, AnonymousSection)
 	}
 	if err != nil {
-		wrong = append(wrong, fmt.Errorf("apiServer.extraArgs.authentication-config: %w", err))
+		errs = append(errs, fmt.Errorf("apiServer.extraArgs.authentication-config: %w", err))
 	}
 	var s struct {
 		ClientConnection struct {
@@ -94,7 +94,7 @@ func (c *Cluster) checkFlagFiles() error {
 			"configuration file; expected clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}", source)
 	}
 	if err != nil {
-		wrong = append(wrong, fmt.Errorf("scheduler.extraArgs.config: %w", err))
+		errs = append(errs, fmt.Errorf("scheduler.extraArgs.config: %w", err))
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }

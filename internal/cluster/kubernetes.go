@@ -32,15 +32,15 @@ func (c *Cluster) IsNode(h v1alpha1.Host) bool {
 }
 
 // HasKubelet reports whether a host runs a kubelet, because it is a node or runs static Pods.
-func (c *Cluster) HasKubelet(h v1alpha1.Host) bool { return c.IsNode(h) || c.Carries(h) }
+func (c *Cluster) HasKubelet(h v1alpha1.Host) bool { return c.IsNode(h) || c.RunsStaticPods(h) }
 
 // RunsStaticPods reports whether a host runs control plane components or an etcd member.
-func (c *Cluster) Carries(h v1alpha1.Host) bool {
+func (c *Cluster) RunsStaticPods(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.ControlPlane) || c.HasAnyMember(h)
 }
 
 // Standalone reports whether a host's kubelet is standalone: it runs static Pods and does not connect to the API.
-func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.Carries(h) && !c.IsNode(h) }
+func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.RunsStaticPods(h) && !c.IsNode(h) }
 
 // ControlPlaneRole is the key of the label and of the taint on control plane nodes. It is the same as kubeadm's
 // LabelNodeRoleControlPlane.

@@ -49,7 +49,7 @@ func (c *Cluster) TLSServerName(server string) string {
 
 // loadOwnRegistry reads the passwords of the cluster's own registry, and adds it to the registries that container
 // runtimes are configured with.
-func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (wrong error) {
+func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (errs error) {
 	if !c.HasRegistry() {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (wrong error)
 	for field, u := range r.Logins {
 		var err error
 		if c.RegistryPasswords[u.Username], err = password(ctx, u, dir); err != nil {
-			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", field, err))
+			errs = errors.Join(errs, fmt.Errorf("%s: %w", field, err))
 		}
 	}
 	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
@@ -76,5 +76,5 @@ func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (wrong error)
 			c.Registries[i].Mirrors = append([]string{mirror}, has...)
 		}
 	}
-	return wrong
+	return errs
 }

@@ -47,9 +47,9 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 			}
 			want[name] = v1alpha1.Host{Name: name}
 		}
-		f.items[behind].after = append(f.items[behind].after, f.written(f.items[behind], h, roles)...)
+		f.items[behind].after = append(f.items[behind].after, f.formatHost(f.items[behind], h, roles)...)
 	}
-	return f.checked(want)
+	return f.assemble(want)
 }
 
 // Remove deletes the named hosts. If a host is part of a range, the range is split.
@@ -93,7 +93,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 		}
 		it.lines = kept
 	}
-	return f.checked(want)
+	return f.assemble(want)
 }
 
 // Replace changes the address of a host and, if as is not empty, its name. The host's other settings are kept.
@@ -131,18 +131,18 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 		if p[0] == p[1] {
 			continue
 		}
-		var say map[string]string
+		var overrides map[string]string
 		if p[0] == at {
-			say = map[string]string{"name": as, "address": address}
+			overrides = map[string]string{"name": as, "address": address}
 		}
-		part, err := f.part(it, p[0], p[1], say)
+		part, err := f.part(it, p[0], p[1], overrides)
 		if err != nil {
 			return nil, err
 		}
 		lines = append(lines, part...)
 	}
 	it.lines = lines
-	return f.checked(want)
+	return f.assemble(want)
 }
 
 // text is a cluster file split into lines and host entries.
@@ -255,8 +255,8 @@ func (f *text) item(name string) (*item, error) {
 
 // part returns the lines of an entry restricted to its hosts i to j, with j exclusive. overrides holds new field values
 // for a single host.
-func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error) {
-	if i == 0 && j == len(it.names) && say == nil {
+func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, error) {
+	if i == 0 && j == len(it.names) && overrides == nil {
 		return f.lines[it.first:it.last], nil
 	}
 	type change struct {
@@ -266,8 +266,8 @@ func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error)
 	var changes []change
 	of := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
 		to, err := part(n.Value, i, j)
-		if said, ok := say[key]; ok {
-			to = said
+		if value, ok := overrides[key]; ok {
+			to = value
 		}
 		changes = append(changes, change{n, to})
 		return err
@@ -335,7 +335,7 @@ func offset(line string, column int) int {
 }
 
 // formatHost returns the lines for a new host, formatted like an existing entry.
-func (f *text) written(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
+func (f *text) formatHost(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
 	line := f.lines[like.first]
 	end := lineEnd(f.lines[0])
 	begin := line[:offset(line, like.node.Column)]
@@ -389,7 +389,7 @@ func (f *text) dropComment(it *item) {
 
 // assemble joins the edited lines and verifies that the result has exactly the hosts in want, and that existing hosts
 // are unchanged.
-func (f *text) checked(want map[string]v1alpha1.Host) ([]byte, error) {
+func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	var b strings.Builder
 	at := 0
 	piece := func(lines []string) {

@@ -145,13 +145,15 @@ func (s setter) intoFlow(mapping *yaml.Node, keys []string) string {
 
 // cut splits the text at the start of a node.
 func (s setter) cut(n *yaml.Node) (before, rest string) {
-	at := s.behind(n.Line - 1)
+	at := s.offsetAfter(n.Line - 1)
 	at += offset(s.text[at:], n.Column)
 	return s.text[:at], s.text[at:]
 }
 
 // offsetAfter returns the byte offset just past the given line.
-func (s setter) behind(line int) int { return len(strings.Join(s.lines[:min(line, len(s.lines))], "")) }
+func (s setter) offsetAfter(line int) int {
+	return len(strings.Join(s.lines[:min(line, len(s.lines))], ""))
+}
 
 // flow returns the number nested in one flow mapping for each key.
 func (s setter) flow(keys []string) string {
@@ -167,7 +169,7 @@ func (s setter) field(keys []string) string {
 
 // block returns the text with one nested line per key inserted after the given line.
 func (s setter) block(line, indent int, keys []string) string {
-	at := s.behind(line)
+	at := s.offsetAfter(line)
 	before := s.text[:at]
 	if !strings.HasSuffix(before, "\n") {
 		before += s.end

@@ -88,10 +88,10 @@ func (c Context) First(host string) []plan.Condition {
 }
 
 // With returns the reachable hosts that have a role.
-func (c Context) With(role v1alpha1.Role) []v1alpha1.Host { return c.Answered(c.Cluster.With(role)) }
+func (c Context) With(role v1alpha1.Role) []v1alpha1.Host { return c.Reachable(c.Cluster.With(role)) }
 
 // Reachable returns the reachable hosts among the given ones.
-func (c Context) Answered(hosts []v1alpha1.Host) []v1alpha1.Host {
+func (c Context) Reachable(hosts []v1alpha1.Host) []v1alpha1.Host {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h v1alpha1.Host) bool {
 		_, answered := c.Hosts[h.Name]
 		return !answered
@@ -99,7 +99,7 @@ func (c Context) Answered(hosts []v1alpha1.Host) []v1alpha1.Host {
 }
 
 // AllFacts returns the facts of all reachable hosts, including those removed from the cluster file.
-func (c Context) Every() map[string]facts.Host {
+func (c Context) AllFacts() map[string]facts.Host {
 	every := map[string]facts.Host{}
 	for name, f := range c.Hosts {
 		every[name] = f
@@ -113,9 +113,9 @@ func (c Context) Every() map[string]facts.Host {
 }
 
 // HasAPIServer reports whether a host currently has an API server manifest.
-func Serves(f facts.Host) bool {
-	_, there := f.Kubernetes.Manifests["kube-apiserver.yaml"]
-	return there
+func HasAPIServer(f facts.Host) bool {
+	_, exists := f.Kubernetes.Manifests["kube-apiserver.yaml"]
+	return exists
 }
 
 // ManagesPods reports whether a host's kubelet is restarted last, so that it first applies the changes to its static

@@ -26,7 +26,7 @@ func (c Context) Request(r pki.Request) pki.Request {
 // KeysInUse returns the goal that a host's steps provide when they switch its components to the keys of the current
 // rotation stage.
 func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
-	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.Carries(h) {
+	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
 		return KeysOnWorkers
 	}
 	return KeysInUse

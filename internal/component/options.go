@@ -113,7 +113,7 @@ func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
 	var list []files.File
 	var taken []string
 	for _, o := range AllOptions(c.Cluster) {
-		if !Serves(c.Hosts[h.Name]) || !o.runsOn(c.Cluster, h) {
+		if !HasAPIServer(c.Hosts[h.Name]) || !o.runsOn(c.Cluster, h) {
 			continue
 		}
 		paths, users := o.reads(c.Cluster, h)

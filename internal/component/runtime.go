@@ -27,7 +27,7 @@ func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool { return c.ChangesRunt
 func (c Context) steady(h v1alpha1.Host) bool {
 	f := c.Hosts[h.Name]
 	k := f.Kubernetes
-	return c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !Serves(f)) &&
+	return c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !HasAPIServer(f)) &&
 		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
 }
 

@@ -63,7 +63,7 @@ func (c Context) Drains(h v1alpha1.Host) bool {
 			return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
 		})
 	}
-	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.Carries(h)
+	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.RunsStaticPods(h)
 	changes := c.ChangesRuntimeLast(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 	return (c.Outdated(h) || changes || c.DropsCheckpointsLast(h)) && (!staticPods || c.ManagesPods(h)) &&
 		slices.ContainsFunc(c.Cluster.Nodes(), takes)
@@ -89,7 +89,7 @@ func (c Context) olderKubelet(h v1alpha1.Host) bool {
 // orphans.
 func (c Context) RestartsPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return c.olderKubelet(h) && k.Kubelet && len(k.Manifests) > 0 && c.Cluster.Carries(h)
+	return c.olderKubelet(h) && k.Kubelet && len(k.Manifests) > 0 && c.Cluster.RunsStaticPods(h)
 }
 
 // Settled returns the goals that a host waits for before it is drained or its static Pods restart. They ensure that no

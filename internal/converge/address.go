@@ -16,7 +16,7 @@ import (
 // withInternalAddresses returns a copy of the cluster in which hosts without internalAddresses have detected ones. An
 // unreachable host keeps the addresses recorded on the control planes, so that other hosts do not drop it from their
 // configuration.
-func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
+func withInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
 	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
@@ -26,7 +26,7 @@ func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster 
 			continue
 		}
 		if _, answered := hosts[h.Name]; !answered {
-			h.InternalAddresses = remembered(hosts, *h)
+			h.InternalAddresses = recordedAddresses(hosts, *h)
 			continue
 		}
 		h.InternalAddresses = choose()(*h)
@@ -38,7 +38,7 @@ func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster 
 
 // recordedAddresses returns the internal addresses that the inventory records for h. It returns nil unless the recorded
 // name and SSH address both match the cluster file.
-func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
+func recordedAddresses(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if hosts[name].Inventory == nil {
 			continue
@@ -57,7 +57,7 @@ func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 // route. A host keeps an address that is recorded for no other host, so that the choice does not depend on which hosts
 // are reachable.
 func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
-	known := remembers(hosts)
+	known := mergedInventory(hosts)
 	have, had := map[netip.Addr]int{}, map[string]int{}
 	for _, h := range c.Hosts {
 		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
@@ -129,7 +129,7 @@ func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
 	if slices.ContainsFunc(o.ranges, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return false
 	}
-	return o.cluster.Carries(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
+	return o.cluster.RunsStaticPods(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
 }
 
 // sharedAddresses returns a blocking finding for each new host that also has another host's node address, and would

@@ -36,7 +36,7 @@ func TestAddressesBehindNAT(t *testing.T) {
 		if c.alone {
 			delete(hosts, "b")
 		}
-		whole := complete(spec, hosts)
+		whole := withInternalAddresses(spec, hosts)
 		got, problems := strings.Join(whole.Hosts[0].InternalAddresses, " "), sharedAddresses(whole, hosts)
 		if got != c.want || (len(problems) > 0) != c.blocked {
 			t.Errorf("%s: got address %s and findings %v; want %s", c.name, got, problems, c.want)
@@ -45,7 +45,7 @@ func TestAddressesBehindNAT(t *testing.T) {
 }
 
 func TestReportedAddressesAreChecked(t *testing.T) {
-	c := modelOf(t, `apiVersion: kubewright.dev/v1alpha1
+	c := loadCluster(t, `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: test
 hosts:
@@ -64,7 +64,7 @@ network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
 				{Name: "w2", Address: "w2.example", InternalAddresses: []string{"10.0.0.22"}}}}},
 			"w1": {Addresses: []netip.Addr{claimed, netip.MustParseAddr(own)}},
 		}
-		return strings.Join(complete(c, hosts).Host("w1").InternalAddresses, " ")
+		return strings.Join(withInternalAddresses(c, hosts).Host("w1").InternalAddresses, " ")
 	}
 	for what, claimed := range map[string]string{
 		"the Service kubernetes": "10.96.0.1", "the same as IPv6": "::ffff:10.96.0.1", "a Service": "10.96.0.10",

@@ -35,9 +35,9 @@ const (
 		"- {name: cp3, address: 10.0.0.13, roles: [control-plane]}\n"
 	etcdFile = "- {name: e1, address: 10.0.0.31, roles: [etcd]}\n- {name: e2, address: 10.0.0.32, roles: [etcd]}\n" +
 		"- {name: e3, address: 10.0.0.33, roles: [etcd]}\n"
-	workerFile = "- {name: w1, address: 10.0.0.21, roles: [worker]}\n"
-	apartFile  = planesFile + etcdFile + workerFile
-	aloneFile  = planesFile + workerFile +
+	workerFile        = "- {name: w1, address: 10.0.0.21, roles: [worker]}\n"
+	dedicatedEtcdFile = planesFile + etcdFile + workerFile
+	standaloneFile    = planesFile + workerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\ncontrolPlane: {standalone: true}\n"
 )
 
@@ -46,14 +46,14 @@ const (
 func topology(t *testing.T, file string, is map[string]facts.Kubernetes, leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
-	return topologyOf(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
+	return topologyFunc(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
 }
 
 // topologyFunc is like topology, but calls is to set up the facts of each host.
-func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
+func topologyFunc(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
-	w := wishOf(t, file, is, leaving...)
+	w := inputFor(t, file, is, leaving...)
 	steps, problems := Standard(everything())(w)
 	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 		t.Error(err)
@@ -62,9 +62,9 @@ func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), 
 }
 
 // inputFor returns the Input for a cluster file, calling is to set up the facts of each host.
-func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Input {
+func inputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Input {
 	t.Helper()
-	c := modelOf(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
+	c := loadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -72,13 +72,13 @@ func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leav
 		is(h.Name, &f)
 		w.Hosts[h.Name] = f
 	}
-	w.External = externalOf(w)
+	w.External = recordedExternalEtcd(w)
 	w.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
 		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
 			client.Server{URL: url, Cluster: "c1"})}
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	return w
 }
 
@@ -106,7 +106,7 @@ func hasNode(steps []plan.Step, host string) bool {
 }
 
 func TestNewClusterWithEtcdApart(t *testing.T) {
-	steps, problems := topology(t, apartFile, nil)
+	steps, problems := topology(t, dedicatedEtcdFile, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
@@ -148,7 +148,7 @@ func TestNewClusterWithEtcdOnWorkers(t *testing.T) {
 }
 
 func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
-	steps, problems := topology(t, aloneFile, nil)
+	steps, problems := topology(t, standaloneFile, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
@@ -175,7 +175,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 		"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	was := plane
 	was.Joined = false
-	file, _, _ := strings.Cut(aloneFile, "controlPlane")
+	file, _, _ := strings.Cut(standaloneFile, "controlPlane")
 	steps, problems := topology(t, file, map[string]facts.Kubernetes{"cp1": was, "cp2": was, "cp3": was, "w1": worker,
 		"w2": worker})
 	if got := blocking(problems); len(got) > 0 || !hasNode(steps, "cp1") {
@@ -185,7 +185,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 		plan.StepID{Host: "cp1", Name: node.StepOf("cp3")}) {
 		t.Error("the approver does not wait for the control planes to become nodes")
 	}
-	_, problems = topology(t, aloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+	_, problems = topology(t, standaloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 		"w1": worker, "w2": worker})
 	if got := blocking(problems); len(got) != 3 || !strings.Contains(got[0], "controlPlane.standalone") {
 		t.Errorf("got blockers %q; want three about controlPlane.standalone", got)
@@ -193,7 +193,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 }
 
 // withEtcdMembers gives each host in addresses a running etcd member at that address.
-func with(is map[string]facts.Kubernetes, addresses map[string]string) {
+func withEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
 		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
@@ -217,8 +217,8 @@ func with(is map[string]facts.Kubernetes, addresses map[string]string) {
 func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 	plane, worker := runningHosts(t)
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker}
-	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
-	steps, problems := topology(t, apartFile, is)
+	withEtcdMembers(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
+	steps, problems := topology(t, dedicatedEtcdFile, is)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
@@ -253,7 +253,7 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 	plane.Etcd = facts.Etcd{}
 	plane.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker}
-	with(is, map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"})
+	withEtcdMembers(is, map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"})
 	var leaving []facts.Leaver
 	for _, name := range []string{"e2", "e3"} {
 		leaving = append(leaving, facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{"etcd"}},
@@ -290,14 +290,14 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 	plane.Etcd = facts.Etcd{}
 	plane.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker}
-	with(is, map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"})
+	withEtcdMembers(is, map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"})
 	member := func(steps []plan.Step) string {
 		i := slices.IndexFunc(steps,
 			func(s plan.Step) bool { return s.StepID == plan.StepID{Host: "e1", Name: etcd.Step} })
 		return fmt.Sprint(steps[i].Resources)
 	}
-	before, problems := topology(t, apartFile, is)
-	joined := strings.Replace(apartFile, "[etcd]}", "[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
+	before, problems := topology(t, dedicatedEtcdFile, is)
+	joined := strings.Replace(dedicatedEtcdFile, "[etcd]}", "[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
 	after, more := topology(t, joined, is)
 	if got := blocking(append(problems, more...)); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
@@ -314,7 +314,7 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 func TestNewDisksOfAllMembers(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Etcd = facts.Etcd{}
-	_, problems := topology(t, apartFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+	_, problems := topology(t, dedicatedEtcdFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 		"w1": worker})
 	if got := blocking(problems); len(got) == 0 {
 		t.Error("nothing blocks a second cluster")
@@ -337,9 +337,9 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 
 func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	for _, c := range []struct{ file, host, want string }{
-		{apartFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
-		{aloneFile, "cp1", "2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp"},
-		{aloneFile, "w1", "4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp"},
+		{dedicatedEtcdFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
+		{standaloneFile, "cp1", "2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp"},
+		{standaloneFile, "w1", "4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp"},
 	} {
 		spec, err := v1alpha1.Parse("cluster.yaml",
 			[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+c.file))
@@ -348,7 +348,7 @@ func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
 		}
 		model := &cluster.Cluster{Cluster: spec}
 		var got []string
-		for _, p := range portsOf(declared(model), *model.Host(c.host)) {
+		for _, p := range listenPorts(declared(model), *model.Host(c.host)) {
 			got = append(got, p.String())
 		}
 		if strings.Join(got, " ") != c.want {

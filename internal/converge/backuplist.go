@@ -86,7 +86,7 @@ type backupReport struct {
 // backupReports queries all control planes, and returns a reason for each that fails.
 func (s *Session) backupReports(ctx context.Context) (reports []backupReport, unreachable []string) {
 	report := backups.Report(s.o.Cluster)
-	hosts, missing := s.here()
+	hosts, missing := s.fileHosts()
 	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := hosts[h.Name]; !answered {
 			unreachable = append(unreachable, missing[h.Name])
@@ -172,7 +172,7 @@ func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.K
 	all, unreachable := s.listBackups(ctx, keys)
 	if name == Newest && len(all) > 0 {
 		k, warning, err := newestBackup(all)
-		s.warnOfBackup(warning)
+		s.warnAboutBackup(warning)
 		return k, err
 	}
 	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {
@@ -211,7 +211,7 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 }
 
 // warnAboutBackup emits the warning unless it is empty.
-func (s *Session) warnOfBackup(warning string) {
+func (s *Session) warnAboutBackup(warning string) {
 	if warning != "" {
 		s.fleet.event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
 	}

@@ -16,18 +16,18 @@ func (s *Session) OpenBackup(ctx context.Context, name string, use func(name str
 	if err != nil {
 		return err
 	}
-	hosts, store := s.from(k)
+	hosts, store := s.backupSource(k)
 	ctx, done := context.WithCancel(ctx)
 	defer done()
-	var used error
-	err = s.backupOf(ctx, hosts, func(client *agent.Client, said func(string)) error {
+	var useErr error
+	err = s.onFirstWorkingHost(ctx, hosts, func(client *agent.Client, said func(string)) error {
 		return client.OpenBackup(ctx, store, k.Name, s.o.Holder, said, func(past agent.OpenBackup) {
-			used = tunnelled(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
+			useErr = withTunnel(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
 			done()
 		})
 	})
-	if used != nil {
-		return used
+	if useErr != nil {
+		return useErr
 	}
 	if errors.Is(err, context.Canceled) {
 		return nil // the backup was closed normally
@@ -36,29 +36,29 @@ func (s *Session) OpenBackup(ctx context.Context, name string, use func(name str
 }
 
 // withTunnel forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
-func tunnelled(ctx context.Context, client *agent.Client, past agent.OpenBackup,
+func withTunnel(ctx context.Context, client *agent.Client, opened agent.OpenBackup,
 	use func(kubeconfig []byte) error) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	kubeconfig, err := past.Credentials.Kubeconfig(l.Addr().String())
+	kubeconfig, err := opened.Credentials.Kubeconfig(l.Addr().String())
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
-	ctx, cut := context.WithCancel(ctx)
-	var led sync.WaitGroup
-	led.Go(func() {
+	ctx, cancel := context.WithCancel(ctx)
+	var tunnels sync.WaitGroup
+	tunnels.Go(func() {
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			led.Go(func() { _ = client.Tunnel(ctx, past.Server, c) }) // the client sees the connection close
+			tunnels.Go(func() { _ = client.Tunnel(ctx, opened.Server, c) }) // the client sees the connection close
 		}
 	})
 	err = errors.Join(use(kubeconfig), l.Close())
-	cut()
-	led.Wait()
+	cancel()
+	tunnels.Wait()
 	return err
 }

@@ -25,7 +25,7 @@ func TestOpenedKubeconfigIsBuiltLocally(t *testing.T) {
 		t.Fatal(err)
 	}
 	var config *api.Config
-	if err := tunnelled(t.Context(), nil, opened, func(kubeconfig []byte) (err error) {
+	if err := withTunnel(t.Context(), nil, opened, func(kubeconfig []byte) (err error) {
 		config, err = clientcmd.Load(kubeconfig)
 		return err
 	}); err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one.
-func (s *Session) backupOf(ctx context.Context, hosts []string, do func(client *agent.Client,
+func (s *Session) onFirstWorkingHost(ctx context.Context, hosts []string, do func(client *agent.Client,
 	said func(string)) error) error {
 	var failed []error
 	for _, name := range hosts {
@@ -39,8 +39,8 @@ func (s *Session) backupOf(ctx context.Context, hosts []string, do func(client *
 }
 
 // reachableControlPlanes returns the names of the control planes that are reachable.
-func (s *Session) planes() []string {
-	hosts, _ := s.here()
+func (s *Session) reachableControlPlanes() []string {
+	hosts, _ := s.fileHosts()
 	var names []string
 	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := hosts[h.Name]; answered {
@@ -53,7 +53,7 @@ func (s *Session) planes() []string {
 // TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
 // gives the reason.
 func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied string, err error) {
-	err = s.backupOf(ctx, s.planes(), func(client *agent.Client, said func(string)) (err error) {
+	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(), func(client *agent.Client, said func(string)) (err error) {
 		info, uncopied, err = client.TakeBackup(ctx, said)
 		return err
 	})
@@ -63,17 +63,17 @@ func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied st
 // TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
 // name is empty, it tests the newest backup of each location.
 func (s *Session) TestBackup(ctx context.Context, name string) error {
-	hosts, store := s.planes(), ""
+	hosts, store := s.reachableControlPlanes(), ""
 	if name != "" {
 		k, err := s.Backup(ctx, name)
 		if err != nil {
 			return err
 		}
 		name = k.Name
-		hosts, store = s.from(k)
+		hosts, store = s.backupSource(k)
 	}
 	var bad string
-	err := s.backupOf(ctx, hosts, func(client *agent.Client, said func(string)) (err error) {
+	err := s.onFirstWorkingHost(ctx, hosts, func(client *agent.Client, said func(string)) (err error) {
 		bad, err = client.TestBackup(ctx, store, name, said)
 		return err
 	})
@@ -85,11 +85,11 @@ func (s *Session) TestBackup(ctx context.Context, name string) error {
 
 // backupSource returns the control planes that can read a backup. If no control plane has a local copy, it also returns
 // the store to read from.
-func (s *Session) from(k KeptBackup) (hosts []string, store string) {
+func (s *Session) backupSource(k KeptBackup) (hosts []string, store string) {
 	if len(k.Hosts) > 0 {
 		return k.Hosts, ""
 	}
-	return s.planes(), k.Stores[0]
+	return s.reachableControlPlanes(), k.Stores[0]
 }
 
 // GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy. It
@@ -142,9 +142,9 @@ func (s *Session) Recover(ctx context.Context, name string, w backup.Wanted) (ma
 	if err != nil {
 		return nil, err
 	}
-	hosts, store := s.from(k)
+	hosts, store := s.backupSource(k)
 	// Try only one host, because the API server would give every host the same answer.
-	err = s.backupOf(ctx, hosts[:min(1, len(hosts))], func(client *agent.Client, said func(string)) (err error) {
+	err = s.onFirstWorkingHost(ctx, hosts[:min(1, len(hosts))], func(client *agent.Client, said func(string)) (err error) {
 		made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
 		return err
 	})

@@ -21,14 +21,14 @@ type BackupsStatus struct {
 }
 
 // maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
-const testsEvery = 8 * 24 * time.Hour
+const maxTestAge = 8 * 24 * time.Hour
 
 // maxBackupAge returns the age at which the newest backup is reported as overdue. It allows for one missed backup,
 // which happens when a host reboots.
-func late(every time.Duration) time.Duration { return 2*every + 15*time.Minute }
+func maxBackupAge(every time.Duration) time.Duration { return 2*every + 15*time.Minute }
 
 // backups returns the backup status, or nil if backups are disabled or no control plane reported any status.
-func (v *seen) backups() *BackupsStatus {
+func (v *statusData) backups() *BackupsStatus {
 	said := v.backupsFound()
 	if len(said) == 0 {
 		return nil
@@ -57,9 +57,9 @@ func (v *seen) backups() *BackupsStatus {
 }
 
 // backupsFound returns the backup reports of the control planes, by host name.
-func (v *seen) backupsFound() map[string]etcdmember.BackupsFound {
+func (v *statusData) backupsFound() map[string]etcdmember.BackupsFound {
 	all := map[string]etcdmember.BackupsFound{}
-	if !backups.Taken(v.cluster) {
+	if !backups.Enabled(v.cluster) {
 		return all
 	}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
@@ -73,7 +73,7 @@ func (v *seen) backupsFound() map[string]etcdmember.BackupsFound {
 }
 
 // addBackupFindings reports failed, overdue and untested backups.
-func (v *seen) ofBackups(f *found, s *BackupsStatus) {
+func (v *statusData) addBackupFindings(f *findingList, s *BackupsStatus) {
 	if s == nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 		}
 	}
 	switch since := v.now.Sub(later(s.Newest, told)); {
-	case since <= late(every):
+	case since <= maxBackupAge(every):
 	case s.Newest.IsZero():
 		f.warn("", "the cluster has no backup",
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
@@ -112,7 +112,7 @@ func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	}
-	if v.now.Sub(later(s.Tested, told)) > testsEvery {
+	if v.now.Sub(later(s.Tested, told)) > maxTestAge {
 		f.warn("", "no backup has been tested for more than a week", "Run \"kubewright backup test\"")
 	}
 }

@@ -51,8 +51,8 @@ func TestBackupsAreWatched(t *testing.T) {
 			c.found.Told = ago(20 * 24 * time.Hour)
 		}
 		w.saved = c.found
-		w.quiet("cp2") // otherwise each control plane reports the same finding
-		w.quiet("cp3")
+		w.makeUnreachable("cp2") // otherwise each control plane reports the same finding
+		w.makeUnreachable("cp3")
 		s := w.look()
 		if s.Backups == nil || !strings.Contains(s.Backups.Text(statusNow), c.text) {
 			t.Errorf("%s: backups are %+v; want %q", c.name, s.Backups, c.text)

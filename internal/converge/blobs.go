@@ -14,7 +14,7 @@ import (
 // blobs serves the content that agents request by digest: the files in steps, registered workstation files, and
 // whatever the fallback source provides.
 type blobs struct {
-	others agent.Blobs
+	fallback agent.Blobs
 
 	mu       sync.RWMutex
 	contents map[string][]byte
@@ -22,11 +22,11 @@ type blobs struct {
 }
 
 func newBlobs(others agent.Blobs) *blobs {
-	return &blobs{others: others, contents: map[string][]byte{}, files: map[string]string{}}
+	return &blobs{fallback: others, contents: map[string][]byte{}, files: map[string]string{}}
 }
 
 // addSteps stores the content of the files in steps, keeping one copy per digest.
-func (b *blobs) take(steps []plan.Step) {
+func (b *blobs) addSteps(steps []plan.Step) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range steps {
@@ -46,7 +46,7 @@ func (b *blobs) take(steps []plan.Step) {
 }
 
 // addFile makes a file on the workstation available to agents.
-func (b *blobs) file(digest, path string) {
+func (b *blobs) addFile(digest, path string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.files[digest] = path
@@ -63,5 +63,5 @@ func (b *blobs) Open(digest string) (io.ReadCloser, error) {
 	if ok {
 		return io.NopCloser(bytes.NewReader(content)), nil
 	}
-	return b.others.Open(digest)
+	return b.fallback.Open(digest)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // diagnosis combines a status with the survey results. It has no side effects.
-func (v *surveyed) diagnosis(s Status) Diagnosis {
+func (v *surveyResult) diagnosis(s Status) Diagnosis {
 	d := Diagnosis{
 		Cluster: s.Cluster, Time: s.Time, Healthy: s.Healthy, Causes: []Cause{}, Unexplained: []plan.Finding{},
 		Status: s, Checks: v.checks(), Drift: v.drift(), Plan: v.plan, Unknown: []Check{},
@@ -28,7 +28,7 @@ func (v *surveyed) diagnosis(s Status) Diagnosis {
 		var complaints []kernel.Complaint
 		why := v.found[h.Name].Get(kernelLog.ID(), &complaints)
 		if _, answered := v.hosts[h.Name]; why != "" && answered {
-			c := unfound(why)
+			c := notChecked(why)
 			c[0].Name, c[0].Host = "kernel log", h.Name
 			d.Unknown = append(d.Unknown, c...)
 		}
@@ -36,9 +36,9 @@ func (v *surveyed) diagnosis(s Status) Diagnosis {
 			d.Kernel[h.Name] = complaints
 		}
 	}
-	tells := map[string]*regexp.Regexp{}
+	symptoms := map[string]*regexp.Regexp{}
 	for _, r := range rules() {
-		tells[r.name] = r.tells
+		symptoms[r.name] = r.symptoms
 		c := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
 		for _, f := range r.evidence(&d) {
 			c.Evidence = append(c.Evidence, Evidence{f.Host, f.Message})
@@ -55,7 +55,7 @@ func (v *surveyed) diagnosis(s Status) Diagnosis {
 			d.Unknown = append(d.Unknown, c)
 		}
 	}
-	v.explain(&d, tells)
+	v.explain(&d, symptoms)
 	return d
 }
 
@@ -68,7 +68,7 @@ type rule struct {
 	// would search for.
 	name, title, remedy string
 	// symptoms matches error text from other programs that this cause produces and few others do. It may be nil.
-	tells    *regexp.Regexp
+	symptoms *regexp.Regexp
 	evidence func(*Diagnosis) []plan.Finding
 }
 
@@ -77,116 +77,116 @@ func rules() []rule {
 	re := regexp.MustCompile
 	return []rule{
 		{
-			name: "hosts do not answer", title: "hosts are unreachable", evidence: checked(checkReached),
+			name: "hosts do not answer", title: "hosts are unreachable", evidence: checkWarnedOrFailed(checkReached),
 			remedy: "Check that the hosts are running and that this workstation can reach them over SSH. If two of " +
 				"three control planes are down, the API is down too, so bring control planes back first",
 		}, {
-			name: "a disk is not mounted", evidence: finding(plan.KindMount, nil),
+			name: "a disk is not mounted", evidence: statusErrors(plan.KindMount, nil),
 			remedy: "Mount the disk (\"kubewright status\" shows the command), then run \"kubewright apply\". The " +
 				"services that use the disk do not start without it",
 		}, {
-			name: "an etcd member has stale data", tells: re(`etcd|apiserver`),
-			evidence: finding(plan.KindStaleData, nil),
+			name: "an etcd member has stale data", symptoms: re(`etcd|apiserver`),
+			evidence: statusErrors(plan.KindStaleData, nil),
 			remedy: "If the other members form a healthy quorum, \"kubewright apply\" moves the data aside and " +
 				"replaces the member; otherwise \"kubewright status\" shows what to do first",
 		}, {
 			name: "a disk is full, or takes nothing", title: "a disk is full or read-only",
-			tells: re(`[Nn]o space left on device|DiskPressure|read-only file system`),
-			evidence: anyOf(checked(checkRoom), complained(kernel.DiskErrors),
-				finding("", re(`[Nn]o space left on device`))),
+			symptoms: re(`[Nn]o space left on device|DiskPressure|read-only file system`),
+			evidence: anyOf(checkWarnedOrFailed(checkRoom), kernelErrors(kernel.DiskErrors),
+				statusErrors("", re(`[Nn]o space left on device`))),
 			remedy: "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files. " +
 				"Everything else then recovers automatically",
 		}, {
 			name: "the database of etcd is full", title: "the etcd database is full",
-			tells:    re(`NOSPACE|database space exceeded`),
-			evidence: finding(plan.KindFull, re(`database space exceeded`)),
+			symptoms: re(`NOSPACE|database space exceeded`),
+			evidence: statusErrors(plan.KindFull, re(`database space exceeded`)),
 			remedy: "Run \"kubewright apply\" to compact and defragment the database and disarm the alarm. For an " +
 				"external etcd, \"kubewright status\" shows the commands",
 		}, {
 			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or kernel stalls",
-			tells:    re(`MemoryPressure|OOMKilled|exited with code 137`),
-			evidence: anyOf(complained(kernel.OutOfMemory), complained(kernel.Stalls)),
+			symptoms: re(`MemoryPressure|OOMKilled|exited with code 137`),
+			evidence: anyOf(kernelErrors(kernel.OutOfMemory), kernelErrors(kernel.Stalls)),
 			remedy: "Find out what uses the memory (\"kubectl top\", \"systemd-cgtop\"), then set limits for Pods " +
 				"or give the host more memory. A virtual machine also stalls when its CPUs are overcommitted " +
 				"(steal time)",
 		}, {
-			name: "clocks are off", title: "clock skew", tells: re(`not yet valid|clock`),
-			evidence: onHosts(clocksOff()), // ignore the workstation's clock
+			name: "clocks are off", title: "clock skew", symptoms: re(`not yet valid|clock`),
+			evidence: onHosts(skewedClocks()), // ignore the workstation's clock
 			remedy: "Set the clocks and keep them synchronized with chrony (timeSync in the cluster file). With " +
 				"clock skew, certificates are \"not yet valid\" and leases expire early",
 		}, {
-			name: "somebody else has a host's address", title: "duplicate IP address", tells: re(`connection reset`),
-			evidence: checked(checkAddress),
+			name: "somebody else has a host's address", title: "duplicate IP address", symptoms: re(`connection reset`),
+			evidence: checkWarnedOrFailed(checkAddress),
 			remedy: "Find the other machine and change the address of one of the two. Until then, packets go to " +
 				"either machine unpredictably",
 		}, {
 			name: "long packets get lost between hosts", title: "MTU mismatch between hosts",
-			tells: re(`TLS handshake timeout|deadline exceeded`), evidence: failed(checkPath),
+			symptoms: re(`TLS handshake timeout|deadline exceeded`), evidence: checkFailed(checkPath),
 			remedy: "Correct the MTU of the interfaces, switches or tunnels between the hosts, or set a smaller " +
 				"MTU for hosts and Pods (network.mtu). Small packets arrive while large ones are dropped, which " +
 				"looks like random timeouts",
 		}, {
 			name: "the kernel has no room for more connections", title: "the conntrack or neighbour table is full",
-			evidence: anyOf(complained(kernel.TooManyFlows), complained(kernel.NeighboursFull)),
+			evidence: anyOf(kernelErrors(kernel.TooManyFlows), kernelErrors(kernel.NeighboursFull)),
 			remedy: "Increase the table size (net.netfilter.nf_conntrack_max or net.ipv4.neigh.default.gc_thresh3 " +
 				"in hostPreparation.sysctls), and find out what opens so many connections",
 		}, {
-			name: "a static Pod has a second manifest", evidence: finding(plan.KindManifest, nil),
+			name: "a static Pod has a second manifest", evidence: statusErrors(plan.KindManifest, nil),
 			remedy: "Run \"kubewright apply\" to move the duplicate aside. Keep backups of manifests outside the " +
 				"directory: the kubelet reads every file in it as a Pod manifest, regardless of its extension",
 		}, {
 			name: "the disk of etcd is slow", title: "the etcd disk is slow",
-			tells:    re(`took too long|leader changed|no leader`),
-			evidence: checked(checkDisk),
+			symptoms: re(`took too long|leader changed|no leader`),
+			evidence: checkWarnedOrFailed(checkDisk),
 			remedy: "Give etcd a dedicated SSD, and check what else writes to this disk. A slow disk makes etcd " +
 				"lose its leader, and the API hangs for seconds",
 		}, {
-			name: "certificates ran out", title: "certificates are expired or invalid", tells: re(`x509|certificate`),
-			evidence: finding(plan.KindCertificate, re(`certificate (has expired|is expired)`)),
+			name: "certificates ran out", title: "certificates are expired or invalid", symptoms: re(`x509|certificate`),
+			evidence: statusErrors(plan.KindCertificate, re(`certificate (has expired|is expired)`)),
 			remedy: "Run \"kubewright apply\" to renew the certificates that Kubewright issued. Kubelets renew " +
 				"their own; if one does not, \"journalctl -u kubelet\" shows why",
 		}, {
-			name: "swap is back", title: "swap is on", tells: re(`swap`),
+			name: "swap is back", title: "swap is on", symptoms: re(`swap`),
 			evidence: drifted(func(k plan.Kind) bool { return k == plan.KindSwap }),
 			remedy: "Run \"kubewright apply\" to turn swap off permanently, and find out what turned it on. The " +
 				"kubelet does not start while swap is on",
 		}, {
-			name: "ports are taken", title: "ports are in use", tells: re(`address already in use|cannot bind`),
-			evidence: anyOf(checked(checkPorts), finding("", re(`address already in use`))),
+			name: "ports are taken", title: "ports are in use", symptoms: re(`address already in use|cannot bind`),
+			evidence: anyOf(checkWarnedOrFailed(checkPorts), statusErrors("", re(`address already in use`))),
 			remedy:   "Stop the processes that use the ports, or move them to other ports",
 		}, {
 			name: "the kernel lacks something", title: "the kernel lacks a module or a feature",
-			tells: re(`operation not supported|unknown filesystem`), evidence: impossible(plan.KindKernel),
+			symptoms: re(`operation not supported|unknown filesystem`), evidence: cannotApply(plan.KindKernel),
 			remedy: "Use a kernel that has the missing module or feature. If the host is a container, load the " +
 				"module on the machine that runs it",
 		}, {
-			name: "images are missing", tells: re(container.MaybeNoImage),
-			evidence: anyOf(drifted(func(k plan.Kind) bool { return k == plan.KindNoImage }), finding("", re(
+			name: "images are missing", symptoms: re(container.MaybeNoImage),
+			evidence: anyOf(drifted(func(k plan.Kind) bool { return k == plan.KindNoImage }), statusErrors("", re(
 				`ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|image .* not found|failed to pull`))),
 			remedy: "Check the image name and that the registry is reachable (\"crictl pull\" on the host). " +
 				"\"kubewright apply\" restores the images of the cluster's own components",
 		}, {
 			name: "no name server answers", title: "no DNS server responds",
-			tells: re(`no such host|server misbehaving|lookup .* timeout`), evidence: deadServers(),
+			symptoms: re(`no such host|server misbehaving|lookup .* timeout`), evidence: deadNameServers(),
 			remedy: "Repair the DNS server, or list working ones in /etc/resolv.conf on the hosts. Until then, " +
 				"external names do not resolve and each lookup takes seconds",
 		}, {
 			name: "there is no route between the Pods of some nodes", title: "no route between the Pods of some nodes",
-			evidence: finding(plan.KindPodRoute, nil),
+			evidence: statusErrors(plan.KindPodRoute, nil),
 			remedy: "Make sure that the network plugin, or the routers between the hosts, have a route to the Pod " +
 				"CIDR of each node",
 		}, {
 			name: "a firewall keeps Pods from other nodes", title: "a firewall blocks Pod traffic between nodes",
-			evidence: finding(plan.KindPodFirewall, nil),
+			evidence: statusErrors(plan.KindPodFirewall, nil),
 			remedy: "Allow traffic from Pods on the hosts (\"nft list ruleset\") and in the network between them. " +
 				"Start with a node that many others cannot reach",
 		}, {
-			name: "Services do not work on some nodes", evidence: finding(plan.KindServices, nil),
+			name: "Services do not work on some nodes", evidence: statusErrors(plan.KindServices, nil),
 			remedy: "Check that kube-proxy is running on those nodes, and read its log (\"kubewright logs HOST " +
 				"kube-proxy\"). Pods can reach each other but cannot reach any Service",
 		}, {
 			name: "the cluster's DNS does not answer Pods", title: "the cluster DNS does not respond to Pods",
-			evidence: finding(plan.KindClusterDNS, nil),
+			evidence: statusErrors(plan.KindClusterDNS, nil),
 			remedy: "Check that CoreDNS is running, and read its log (\"kubectl -n kube-system logs -l " +
 				"k8s-app=kube-dns\"). Pods can reach the rest of the network",
 		}, {
@@ -200,11 +200,11 @@ func rules() []rule {
 }
 
 // checksMatching returns an evidence function that selects the findings of the checks for which match returns true.
-func looked(is func(Check) bool) func(*Diagnosis) []plan.Finding {
+func checksMatching(match func(Check) bool) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
 		for _, c := range d.Checks.Checks {
-			if is(c) {
+			if match(c) {
 				list = append(list, c.Finding)
 			}
 		}
@@ -213,31 +213,31 @@ func looked(is func(Check) bool) func(*Diagnosis) []plan.Finding {
 }
 
 // checkWarnedOrFailed selects the warnings and failures of the named check.
-func checked(name string) func(*Diagnosis) []plan.Finding {
-	return looked(func(c Check) bool { return c.Name == name && (c.Outcome == Fail || c.Outcome == Warn) })
+func checkWarnedOrFailed(name string) func(*Diagnosis) []plan.Finding {
+	return checksMatching(func(c Check) bool { return c.Name == name && (c.Outcome == Fail || c.Outcome == Warn) })
 }
 
 // checkFailed selects the failures of the named check.
-func failed(name string) func(*Diagnosis) []plan.Finding {
-	return looked(func(c Check) bool { return c.Name == name && c.Outcome == Fail })
+func checkFailed(name string) func(*Diagnosis) []plan.Finding {
+	return checksMatching(func(c Check) bool { return c.Name == name && c.Outcome == Fail })
 }
 
 // skewedClocks selects clocks that are actually wrong, but not those that merely lack time synchronization.
-func clocksOff() func(*Diagnosis) []plan.Finding {
-	return looked(func(c Check) bool { return c.Name == checkClock && c.Kind == plan.KindClock })
+func skewedClocks() func(*Diagnosis) []plan.Finding {
+	return checksMatching(func(c Check) bool { return c.Name == checkClock && c.Kind == plan.KindClock })
 }
 
 // deadNameServers selects DNS servers that do not respond. It ignores hosts without any DNS server, which may be
 // intentional.
-func deadServers() func(*Diagnosis) []plan.Finding {
-	return looked(func(c Check) bool {
+func deadNameServers() func(*Diagnosis) []plan.Finding {
+	return checksMatching(func(c Check) bool {
 		return c.Name == checkNames && c.Outcome == Warn && c.Kind != plan.KindNoNameServers
 	})
 }
 
 // cannotApply selects the changes of the given kind that cannot be applied.
-func impossible(kind plan.Kind) func(*Diagnosis) []plan.Finding {
-	return looked(func(c Check) bool { return c.Name == checkPossible && c.Outcome == Fail && c.Kind == kind })
+func cannotApply(kind plan.Kind) func(*Diagnosis) []plan.Finding {
+	return checksMatching(func(c Check) bool { return c.Name == checkPossible && c.Outcome == Fail && c.Kind == kind })
 }
 
 // onHosts restricts evidence to findings about a host.
@@ -249,7 +249,7 @@ func onHosts(of func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Finding
 
 // statusErrors selects the errors in the status that have the given kind or whose message matches words, a pattern for
 // the output of other programs. If words is nil, only the kind counts.
-func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Finding {
+func statusErrors(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
 		for _, f := range d.Status.Findings {
@@ -263,7 +263,7 @@ func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Findi
 }
 
 // kernelErrors selects kernel log entries of the given kind.
-func complained(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
+func kernelErrors(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
 		for _, h := range slices.Sorted(maps.Keys(d.Kernel)) {
@@ -308,7 +308,7 @@ const maxDriftLines = 6
 
 // drift returns the configuration drift on hosts that already belong to the cluster. It skips other hosts, on which
 // everything differs.
-func (v *surveyed) drift() []Drift {
+func (v *surveyResult) drift() []Drift {
 	list := []Drift{}
 	if v.plan == nil {
 		return list
@@ -342,19 +342,19 @@ func (v *surveyed) drift() []Drift {
 // explain assigns each finding to its most likely cause. It prefers a cause with evidence about the same program on the
 // same host, and otherwise takes the first cause on that host. A finding about the whole cluster can be caused by any
 // control-plane or etcd host.
-func (v *surveyed) explain(d *Diagnosis, tells map[string]*regexp.Regexp) {
+func (v *surveyResult) explain(d *Diagnosis, symptoms map[string]*regexp.Regexp) {
 	coreHosts := map[string]bool{}
 	for _, h := range slices.Concat(v.cluster.CoreHosts(), v.cluster.With(v1alpha1.ControlPlane)) {
 		coreHosts[h.Name] = true
 	}
 	for _, f := range d.Status.Findings {
-		best, likely := -1, none
+		best, likely := -1, unrelated
 		for i, c := range d.Causes {
 			for _, e := range c.Evidence {
 				l := e.explains(f, coreHosts)
-				if words := tells[c.Name]; l != none && l < sameProgram && words != nil &&
+				if words := symptoms[c.Name]; l != unrelated && l < sameProgram && words != nil &&
 					words.MatchString(f.Message) {
-					l = told
+					l = symptomMatches
 				}
 				if l > likely {
 					best, likely = i, l
@@ -362,9 +362,9 @@ func (v *surveyed) explain(d *Diagnosis, tells map[string]*regexp.Regexp) {
 			}
 		}
 		switch likely {
-		case none:
+		case unrelated:
 			d.Unexplained = append(d.Unexplained, f)
-		case itself:
+		case isEvidence:
 		default:
 			d.Causes[best].Explains = append(d.Causes[best].Explains, f)
 		}
@@ -375,28 +375,28 @@ func (v *surveyed) explain(d *Diagnosis, tells map[string]*regexp.Regexp) {
 type likelihood int
 
 const (
-	none        likelihood = iota
-	somewhere              // the finding is about the cluster, and the cause is on a control-plane or etcd host
-	sameHost               // the finding and the cause are on the same host
-	told                   // the finding matches the symptoms of the cause
-	sameProgram            // the finding and the cause are about the same program on the same host
-	itself                 // the finding is the evidence for the cause
+	unrelated      likelihood = iota
+	onCoreHost                // the finding is about the cluster, and the cause is on a control-plane or etcd host
+	sameHost                  // the finding and the cause are on the same host
+	symptomMatches            // the finding matches the symptoms of the cause
+	sameProgram               // the finding and the cause are about the same program on the same host
+	isEvidence                // the finding is the evidence for the cause
 )
 
 // driftedProgram extracts the program name from a drift entry such as "file
 // /etc/kubernetes/manifests/kube-scheduler.yaml" or "unit kubelet.service".
-var differs = regexp.MustCompile(`manifests/([a-z-]+)\.yaml|unit ([a-z-]+)\.service`)
+var driftedProgram = regexp.MustCompile(`manifests/([a-z-]+)\.yaml|unit ([a-z-]+)\.service`)
 
 func (e Evidence) explains(f plan.Finding, coreHosts map[string]bool) likelihood {
 	switch {
 	case e.Host == f.Host && strings.Contains(f.Message, e.Text):
-		return itself
+		return isEvidence
 	case f.Host == "" && coreHosts[e.Host]:
-		return somewhere
+		return onCoreHost
 	case e.Host == "" || e.Host != f.Host:
-		return none
+		return unrelated
 	}
-	for _, m := range differs.FindAllStringSubmatch(e.Text, -1) {
+	for _, m := range driftedProgram.FindAllStringSubmatch(e.Text, -1) {
 		if strings.HasPrefix(f.Message, m[1]+m[2]) {
 			return sameProgram
 		}

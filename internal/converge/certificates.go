@@ -44,7 +44,7 @@ type ListedCertificate struct {
 // Certificates lists the certificates on a host, or on all hosts if host is empty. It takes no locks and does not need
 // the API server.
 func (s *Session) Certificates(ctx context.Context, host string) (CertificateList, error) {
-	v := seen{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}}
+	v := statusData{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}}
 	v.hosts, v.missing = s.Facts()
 	var mu sync.Mutex
 	if err := s.fleet.each(ctx, func(m *member) {
@@ -52,7 +52,7 @@ func (s *Session) Certificates(ctx context.Context, host string) (CertificateLis
 		if _, answered := v.hosts[name]; !answered || host != "" && name != host {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, lookTime)
+		limited, cancel := context.WithTimeout(ctx, queryTime)
 		defer cancel()
 		var found resource.Found
 		client, err := s.fleet.connected(limited, name)
@@ -120,7 +120,7 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing map[stri
 }
 
 // certificateList builds the list, without the keys, from the reports of the hosts. It has no side effects.
-func (v *seen) certificateList(host string) CertificateList {
+func (v *statusData) certificateList(host string) CertificateList {
 	list := CertificateList{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Healthy: true,
 		Certificates: []ListedCertificate{}, Unknown: map[string]string{}}
 	for _, h := range v.cluster.Hosts {
@@ -148,7 +148,7 @@ func renewerOf(c CertificateStatus) string {
 		return ""
 	case c.CA:
 		return "rotation"
-	case strings.HasPrefix(c.Path, ofKubelet):
+	case strings.HasPrefix(c.Path, kubeletDir):
 		return "kubelet"
 	case c.Path == credential.ExternalEtcdClient || certificateUser(c.Path) == "":
 		return "you"

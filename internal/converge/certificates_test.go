@@ -11,7 +11,7 @@ func TestCertificateList(t *testing.T) {
 	for name, breaks := range map[string]func(*world){
 		"expired":     func(w *world) { w.certs["w1"][1].Until = statusNow },
 		"unreadable":  func(w *world) { w.certs["w1"][1].Problem = "it holds no certificate" },
-		"unreachable": func(w *world) { w.quiet("w1") },
+		"unreachable": func(w *world) { w.makeUnreachable("w1") },
 	} {
 		w := newWorld(t)
 		breaks(w)
@@ -31,7 +31,7 @@ func TestCertificateList(t *testing.T) {
 
 func TestWhyNoKeys(t *testing.T) {
 	w := newWorld(t)
-	w.quiet("cp1")
+	w.makeUnreachable("cp1")
 	w.hosts["cp2"] = facts.Host{}
 	if err := whyNoKeys(w.cluster, w.hosts, w.missing); err != nil {
 		t.Errorf("with a reachable control plane that has the keys: %v", err)

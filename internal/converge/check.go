@@ -72,7 +72,7 @@ func Worst(list []Check) Check {
 
 // surveyResult holds the data collected for preflight checks. A measurement that failed has the zero value, and the
 // reason is in the Failed field of the host's entry in found.
-type surveyed struct {
+type surveyResult struct {
 	all     component.List
 	cluster *cluster.Cluster
 	now     time.Time
@@ -89,14 +89,14 @@ type surveyed struct {
 // Parameters of the measurements.
 const (
 	// surveyTime is the time limit for all measurements on a host.
-	surveyTime     = 60 * time.Second
-	syncTime       = 3 * time.Second
-	livingSyncTime = time.Second
-	nameTime       = 3 * time.Second
-	arpTime        = 2 * time.Second
+	surveyTime      = 60 * time.Second
+	syncTime        = 3 * time.Second
+	runningSyncTime = time.Second
+	dnsProbeTime    = 3 * time.Second
+	arpTime         = 2 * time.Second
 	// dnsProbeName is the name used to test DNS servers. A server with internet access can resolve it, and any other
 	// server can still respond with an error.
-	askedName = "kubernetes.io."
+	dnsProbeName = "kubernetes.io."
 	// maxPaths limits how many other hosts each host sends test packets to: the control planes, then the next hosts in
 	// the cluster file. Testing all pairs among thousands of hosts would flood the network.
 	maxPaths = 8
@@ -104,7 +104,7 @@ const (
 
 // diskSpaceDirs returns the directories that node software writes to, which can be separate file systems. The first
 // directory that exists is on the file system that the kubelet monitors.
-func (v *surveyed) roomDirs(h v1alpha1.Host) []string {
+func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
 	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.RuntimeOf(h).Root}
 	for _, e := range v.cluster.EtcdClusters() {
 		dirs = append(dirs, e.DataDir)
@@ -123,10 +123,10 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 }
 
 // survey runs all measurements, collects the extra reports, and computes a plan.
-func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource.Report) (surveyed, error) {
-	v := surveyed{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
+func (s *Session) survey(ctx context.Context, noPlan string, extra ...resource.Report) (surveyResult, error) {
+	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
-	v.cluster, v.all = complete(s.o.Cluster, v.hosts), Input{}.contents()
+	v.cluster, v.all = withInternalAddresses(s.o.Cluster, v.hosts), Input{}.contents()
 	s.fleet.event(event.Event{Kind: event.Note,
 		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
 	var mu sync.Mutex
@@ -140,7 +140,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource
 		client, err := s.fleet.connected(limited, h.Name)
 		var found resource.Found
 		if err == nil {
-			found, err = client.Look(limited, append(v.measures(*h), besides...))
+			found, err = client.Look(limited, append(v.measurements(*h), extra...))
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -165,11 +165,11 @@ func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource
 }
 
 // measurements returns the measurements to run on a host.
-func (v *surveyed) measures(h v1alpha1.Host) []resource.Report {
+func (v *surveyResult) measurements(h v1alpha1.Host) []resource.Report {
 	reports := []resource.Report{
-		kernel.RoomReport{Dirs: v.roomDirs(h)}, kernel.ListenersReport{},
-		kernel.NameServersReport{Servers: v.hosts[h.Name].NameServers, Name: askedName, Limit: nameTime},
-		kernel.PathsReport{To: v.others(h)}, kernel.ConflictsReport{Own: append(addressesOf(h), v.free(h)...),
+		kernel.RoomReport{Dirs: v.diskSpaceDirs(h)}, kernel.ListenersReport{},
+		kernel.NameServersReport{Servers: v.hosts[h.Name].NameServers, Name: dnsProbeName, Limit: dnsProbeTime},
+		kernel.PathsReport{To: v.pathTargets(h)}, kernel.ConflictsReport{Own: append(addressesOf(h), v.unclaimedVIP(h)...),
 			Wait: arpTime},
 	}
 	for _, s := range v.syncs(h) {
@@ -180,16 +180,16 @@ func (v *surveyed) measures(h v1alpha1.Host) []resource.Report {
 
 // syncs returns the disk latency measurements for a host's etcd members. They are shorter in a running cluster, where
 // etcd needs the disk.
-func (v *surveyed) syncs(h v1alpha1.Host) []kernel.SyncReport {
+func (v *surveyResult) syncs(h v1alpha1.Host) []kernel.SyncReport {
 	limit := syncTime
 	for _, f := range v.hosts {
 		if f.Kubernetes.Formed {
-			limit = livingSyncTime
+			limit = runningSyncTime
 		}
 	}
 	var list []kernel.SyncReport
 	for _, e := range v.cluster.EtcdClusters() {
-		if e.Carries(h.Name) {
+		if e.HasHost(h.Name) {
 			list = append(list, kernel.SyncReport{Dir: e.DataDir, Limit: limit})
 		}
 	}
@@ -208,7 +208,7 @@ func addressesOf(h v1alpha1.Host) []netip.Addr {
 
 // unclaimedVIP returns the virtual IP if h is a VRRP host and no host of the cluster holds the VIP. Any machine that
 // responds at that address is then in conflict with it.
-func (v *surveyed) free(h v1alpha1.Host) []netip.Addr {
+func (v *surveyResult) unclaimedVIP(h v1alpha1.Host) []netip.Addr {
 	a, err := netip.ParseAddr(v.cluster.Endpoint.Address)
 	held := func(f facts.Host) bool { return slices.Contains(f.Addresses, a.Unmap()) }
 	if err != nil || !v.cluster.HoldsVIP(h) || len(v.missing) > 0 ||
@@ -219,7 +219,7 @@ func (v *surveyed) free(h v1alpha1.Host) []netip.Addr {
 }
 
 // pathTargets returns the addresses to which a host sends test packets.
-func (v *surveyed) others(h v1alpha1.Host) []netip.Addr {
+func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
 	all := v.cluster.Hosts
 	at := slices.IndexFunc(all, func(o v1alpha1.Host) bool { return o.Name == h.Name })
 	families := map[bool]bool{}

@@ -29,7 +29,7 @@ import (
 
 // measured holds the measurements of healthy hosts, which tests then modify.
 type measured struct {
-	surveyed
+	surveyResult
 	syncs     map[string]measure.Syncs
 	rooms     map[string][]measure.Room
 	listeners map[string][]measure.Listener
@@ -44,7 +44,7 @@ func newMeasured(t *testing.T) *measured {
 	t.Helper()
 	w := newWorld(t)
 	m := &measured{
-		surveyed: surveyed{cluster: w.cluster, now: statusNow, hosts: w.hosts, missing: w.missing,
+		surveyResult: surveyResult{cluster: w.cluster, now: statusNow, hosts: w.hosts, missing: w.missing,
 			all:   Input{}.contents(),
 			found: map[string]resource.Found{}, lost: map[string]string{}, plan: &plan.Plan{}},
 		syncs: map[string]measure.Syncs{}, rooms: map[string][]measure.Room{},
@@ -67,7 +67,7 @@ func newMeasured(t *testing.T) *measured {
 			{Network: "tcp", Port: 10250, Process: "kubelet", PID: 8}, {Network: "udp", Port: 8472},
 		}
 		m.servers[h.Name] = []measure.NameServer{{Address: "10.0.0.53", Took: 4 * time.Millisecond}}
-		for _, to := range m.others(h) {
+		for _, to := range m.pathTargets(h) {
 			m.paths[h.Name] = append(m.paths[h.Name], measure.Path{To: to, Answers: true, Took: 300 * time.Microsecond,
 				Sends: 1500, Carries: 1500})
 		}
@@ -76,7 +76,7 @@ func newMeasured(t *testing.T) *measured {
 	return m
 }
 
-func (m *measured) survey() *surveyed {
+func (m *measured) survey() *surveyResult {
 	for _, h := range m.cluster.Hosts {
 		name := h.Name
 		if _, answered := m.hosts[name]; !answered {
@@ -90,7 +90,7 @@ func (m *measured) survey() *surveyed {
 			}
 			f.Add(id, v, nil)
 		}
-		for _, r := range m.surveyed.syncs(h) {
+		for _, r := range m.surveyResult.syncs(h) {
 			s := m.syncs[name]
 			if later, there := m.syncs[name+r.Dir]; there {
 				s = later
@@ -108,7 +108,7 @@ func (m *measured) survey() *surveyed {
 		add(kernelLog.ID(), m.kernel[name])
 		m.found[name] = f
 	}
-	return &m.surveyed
+	return &m.surveyResult
 }
 
 // change adds resource changes on a host to the plan.
@@ -255,17 +255,17 @@ func TestSyncOf(t *testing.T) {
 	spec := *m.cluster.Cluster
 	spec.Etcd.DataDir = "/data/etcd"
 	m.cluster = &cluster.Cluster{Cluster: &spec}
-	if got := m.surveyed.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Dir != "/data/etcd" ||
-		got[0].Limit != livingSyncTime {
+	if got := m.surveyResult.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Dir != "/data/etcd" ||
+		got[0].Limit != runningSyncTime {
 		t.Errorf("on a running cluster: %+v", got)
 	}
 	for name := range m.hosts {
 		m.hosts[name] = facts.Host{}
 	}
-	if got := m.surveyed.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Limit != syncTime {
+	if got := m.surveyResult.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Limit != syncTime {
 		t.Errorf("before there is a cluster: %+v", got)
 	}
-	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/etcd") ||
+	if got := m.diskSpaceDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/etcd") ||
 		!slices.Contains(got, "/var/lib/containerd") {
 		t.Errorf("disk space is checked in %q", got)
 	}
@@ -400,7 +400,7 @@ func TestDisksOfEvents(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
 	}
-	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/events") {
+	if got := m.diskSpaceDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/events") {
 		t.Errorf("disk space is checked in %q", got)
 	}
 }
@@ -425,7 +425,7 @@ func TestRoom(t *testing.T) {
 	} {
 		m := newMeasured(t)
 		m.rooms["w1"] = c.rooms
-		if got := m.survey().room(m.cluster.Hosts[3], facts.Host{}); len(got) != 1 || got[0].Outcome != c.want {
+		if got := m.survey().diskSpace(m.cluster.Hosts[3], facts.Host{}); len(got) != 1 || got[0].Outcome != c.want {
 			t.Errorf("for %+v got %+v; want %s", c.rooms, got, c.want)
 		}
 	}
@@ -434,7 +434,7 @@ func TestRoom(t *testing.T) {
 // Each host probes the control planes and the next few hosts, not every host of a large cluster.
 func TestOthers(t *testing.T) {
 	m := newMeasured(t)
-	if got := m.others(m.cluster.Hosts[3]); len(got) != 4 || got[0].String() != "10.0.0.11" ||
+	if got := m.pathTargets(m.cluster.Hosts[3]); len(got) != 4 || got[0].String() != "10.0.0.11" ||
 		got[3].String() != "10.0.0.22" {
 		t.Errorf("w1 sends to %v", got)
 	}
@@ -445,7 +445,7 @@ func TestOthers(t *testing.T) {
 			m.hosts[h.Name] = facts.Host{}
 		}
 	}
-	if got := m.others(m.cluster.Hosts[3]); len(got) != maxPaths {
+	if got := m.pathTargets(m.cluster.Hosts[3]); len(got) != maxPaths {
 		t.Errorf("in a large cluster, w1 sends to %d hosts", len(got))
 	}
 }
@@ -478,7 +478,7 @@ func TestDiagnosis(t *testing.T) {
 				Message: "the clock of this computer is 9s behind those of most hosts", Remedy: "Set it"}}
 		}},
 		{"many", func(w *world, m *measured) {
-			w.quiet("cp3")
+			w.makeUnreachable("cp3")
 			w.pods["cp2"][2].Unhealthy = "container kube-scheduler of kube-scheduler exited with code 1: unknown " +
 				"flag: --broken"
 			w.members["cp2"] = etcd.Status{Unhealthy: "no space left on device"}
@@ -517,13 +517,13 @@ func TestDiagnosis(t *testing.T) {
 				w.hosts[name], m.hosts[name] = f, f
 			}
 			m.change("cp2", "control plane", manifest)
-			w.down()
+			w.stopAPI()
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, m := newWorld(t), newMeasured(t)
 			c.breaks(w, m)
-			m.hosts = keep(m.hosts, w.hosts)
+			m.hosts = intersect(m.hosts, w.hosts)
 			d := m.survey().diagnosis(w.look())
 			d.Status, d.Checks = Status{}, Checks{} // covered by their own tests
 			golden(t, "diagnosis-"+c.name+".json", d)
@@ -567,7 +567,7 @@ func TestMissingImage(t *testing.T) {
 }
 
 // intersect deletes from a the hosts that are not in b, and returns a.
-func keep(a, b map[string]facts.Host) map[string]facts.Host {
+func intersect(a, b map[string]facts.Host) map[string]facts.Host {
 	for name := range a {
 		if _, there := b[name]; !there {
 			delete(a, name)

@@ -43,7 +43,7 @@ const (
 )
 
 // checks evaluates the survey results. It has no side effects.
-func (v *surveyed) checks() Checks {
+func (v *surveyResult) checks() Checks {
 	v.nodes = len(v.cluster.Nodes())
 	all := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
 	add := func(list ...Check) { all.Checks = append(all.Checks, list...) }
@@ -59,11 +59,11 @@ func (v *surveyed) checks() Checks {
 			}
 		}
 	}
-	add(v.reached()...)
+	add(v.reachability()...)
 	each(checkSystem, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{system(f)} })
 	each(checkProcessor, v.processors)
 	each(checkMemory, v.memory)
-	each(checkRoom, v.room)
+	each(checkRoom, v.diskSpace)
 	each(checkDiskSize, v.diskSize)
 	each(checkDisk, v.disk)
 	each(checkClock, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{clock(f)} })
@@ -71,7 +71,7 @@ func (v *surveyed) checks() Checks {
 	each(checkAddress, v.conflicts)
 	each(checkPath, v.paths)
 	each(checkPorts, v.ports)
-	add(v.planned()...)
+	add(v.planChecks()...)
 	all.Ready = !slices.ContainsFunc(all.Checks,
 		func(c Check) bool { return c.Outcome == Fail || c.Outcome == NotChecked })
 	return all
@@ -89,7 +89,7 @@ func fail(value string, worse float64, message, remedy string) []Check {
 	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: plan.Finding{Message: message, Remedy: remedy}}}
 }
 
-func (v *surveyed) reached() []Check {
+func (v *surveyResult) reachability() []Check {
 	var list []Check
 	for _, h := range v.cluster.Hosts {
 		c := pass("SSH works and the agent runs as root", 0)
@@ -97,7 +97,7 @@ func (v *surveyed) reached() []Check {
 			c = fail("", 0, strings.TrimPrefix(why, h.Name+": "),
 				"Make the host reachable over SSH. Until then it is neither checked nor changed")
 		} else if why := v.lost[h.Name]; why != "" {
-			c = unfound(strings.TrimPrefix(why, h.Name+": "))
+			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
 		}
 		c[0].Name, c[0].Host = checkReached, h.Name
 		list = append(list, c...)
@@ -112,7 +112,7 @@ func system(f facts.Host) Check {
 
 // recommendedSize returns the recommended resources for a host, given its roles and the size of the cluster. It
 // includes a disk only for hosts with an etcd member.
-func (v *surveyed) wanted(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
+func (v *surveyResult) recommendedSize(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
 	s, err := sizing.For(max(v.nodes, 1), 110)
 	if err != nil {
 		return m, false
@@ -129,9 +129,9 @@ func (v *surveyed) wanted(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
 
 const sizingRemedy = "This is enough for a test cluster. \"kubewright size\" explains the recommendation"
 
-func (v *surveyed) processors(h v1alpha1.Host, f facts.Host) []Check {
+func (v *surveyResult) processors(h v1alpha1.Host, f facts.Host) []Check {
 	value := fmt.Sprintf("%d", f.CPUs)
-	if want, known := v.wanted(h); known && f.CPUs < want.CPUs {
+	if want, known := v.recommendedSize(h); known && f.CPUs < want.CPUs {
 		message := "too few CPUs: the host has %s, but %d are recommended for its roles in a cluster of %d nodes"
 		return warn(value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
 	}
@@ -139,11 +139,11 @@ func (v *surveyed) processors(h v1alpha1.Host, f facts.Host) []Check {
 }
 
 // usableShare is the minimum share of a machine's nominal memory and disk size that the kernel reports as usable.
-const soldShare = 0.9
+const usableShare = 0.9
 
-func (v *surveyed) memory(h v1alpha1.Host, f facts.Host) []Check {
+func (v *surveyResult) memory(h v1alpha1.Host, f facts.Host) []Check {
 	value := units.BytesSize(float64(f.Memory))
-	if want, known := v.wanted(h); known && float64(f.Memory) < soldShare*1e9*float64(want.Memory) {
+	if want, known := v.recommendedSize(h); known && float64(f.Memory) < usableShare*1e9*float64(want.Memory) {
 		message := "the host has %s of memory, but %d GB are recommended for its roles in a cluster of %d nodes"
 		return warn(value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
 	}
@@ -152,14 +152,14 @@ func (v *surveyed) memory(h v1alpha1.Host, f facts.Host) []Check {
 
 // diskSize checks the size of the file system that etcd writes to. It ignores the IOPS in the sizing tables: they count
 // concurrent operations, whereas etcd waits for each write, which the latency check measures.
-func (v *surveyed) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 	members := v.syncs(h)
 	var s measure.Syncs
 	if len(members) == 0 || v.found[h.Name].Get(members[0].ID(), &s) != "" {
 		return nil // the latency check reports the error
 	}
 	value := units.BytesSize(float64(s.Size))
-	if want, known := v.wanted(h); known && float64(s.Size) < soldShare*1e9*float64(want.Size) {
+	if want, known := v.recommendedSize(h); known && float64(s.Size) < usableShare*1e9*float64(want.Size) {
 		message := "the etcd disk (%s) has %s, but %d GB are recommended for the host's roles in a cluster of %d nodes"
 		return warn(value, -float64(s.Size), fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
 	}
@@ -167,7 +167,7 @@ func (v *surveyed) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 }
 
 // notChecked returns the result of a check that could not be completed.
-func unfound(why string) []Check {
+func notChecked(why string) []Check {
 	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run the command again"}}}
 }
 
@@ -179,13 +179,13 @@ const (
 	evictFree = 0.10
 	filesFree = 0.05
 	// minFreeBytes is the threshold for file systems that the kubelet does not monitor.
-	leastFree = 50 << 20
+	minFreeBytes = 50 << 20
 )
 
-func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 	var rooms []measure.Room
 	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &rooms); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
 	var list []Check
 	fullest := Check{Outcome: Pass}
@@ -217,7 +217,7 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 			list = append(list, warn(value, 0,
 				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
 				"Free disk space, or give the host a larger disk")...)
-		case r.Free < leastFree && !r.ReadOnly:
+		case r.Free < minFreeBytes && !r.ReadOnly:
 			list = append(list, fail(value, 0, "only "+value+": writes will soon fail", remedy)...)
 		case fullest.Value == "" || -free > fullest.Worse:
 			fullest.Value, fullest.Worse = value, -free
@@ -236,27 +236,27 @@ const (
 	maxSync    = 10 * time.Millisecond
 	brokenSync = 100 * time.Millisecond
 	// minSyncs is the number of samples needed for a meaningful 99th percentile.
-	leastSyncs = 50
+	minSyncs = 50
 )
 
-func (v *surveyed) disk(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) disk(h v1alpha1.Host, _ facts.Host) []Check {
 	var list []Check
 	for _, r := range v.syncs(h) {
-		list = append(list, v.diskOf(h, r)...)
+		list = append(list, v.memberDisk(h, r)...)
 	}
 	return list
 }
 
 // memberDisk checks the disk latency for one etcd member on a host.
-func (v *surveyed) diskOf(h v1alpha1.Host, r kernel.SyncReport) []Check {
+func (v *surveyResult) memberDisk(h v1alpha1.Host, r kernel.SyncReport) []Check {
 	var s measure.Syncs
 	if why := v.found[h.Name].Get(r.ID(), &s); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
 	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", s.Dir, milliseconds(s.P99))
 	remedy := "Give etcd a dedicated SSD, and check what else writes to this disk"
 	switch {
-	case s.Count < leastSyncs:
+	case s.Count < minSyncs:
 		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
 		return fail(value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
 	case s.P99 > brokenSync:
@@ -281,7 +281,7 @@ func clock(f facts.Host) Check {
 		f.ClockOffset.Abs().Round(time.Millisecond), (f.ClockError / 2).Round(time.Millisecond)), Worse: float64(off)}
 }
 
-func (v *surveyed) nameServers(h v1alpha1.Host, f facts.Host) []Check {
+func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if len(f.NameServers) == 0 {
 		c := warn("none", 0, "/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
 			"Add a nameserver line if Pods need to resolve external names")
@@ -290,7 +290,7 @@ func (v *surveyed) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	}
 	var list []measure.NameServer
 	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &list); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
 	var dead []string
 	var slowest time.Duration
@@ -311,10 +311,10 @@ func (v *surveyed) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	return pass(fmt.Sprintf("%d responded within %s", len(list), milliseconds(slowest)), float64(slowest))
 }
 
-func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	var list []measure.Conflict
 	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &list); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
 	for _, c := range list {
 		if c.Hardware != "" {
@@ -332,7 +332,7 @@ func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 					"of the two")
 		}
 		if c.Why != "" {
-			return unfound(fmt.Sprintf("%s: %s", c.Address, c.Why))
+			return notChecked(fmt.Sprintf("%s: %s", c.Address, c.Why))
 		}
 	}
 	if len(list) == 0 {
@@ -343,12 +343,12 @@ func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 
 // minIPv4Packet is the packet size that IPv4 always carries (RFC 791). If a ping of this size gets no reply, the peer
 // ignores large pings and the path MTU is unknown.
-const shortestLarge = 576
+const minIPv4Packet = 576
 
-func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	var list []measure.Path
 	if why := v.found[h.Name].Get(kernel.PathsReport{}.ID(), &list); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
 	if len(list) == 0 {
 		return nil
@@ -358,13 +358,13 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	shortest, sends := 0, 0
 	var slowest time.Duration
 	for _, p := range list {
-		to := cmp.Or(v.name(p.To), p.To.String())
+		to := cmp.Or(v.hostAt(p.To), p.To.String())
 		switch {
 		case p.NoRoute:
 			lost = append(lost, to)
 		case p.Why != "":
 			unknown = append(unknown, to+": "+p.Why)
-		case !p.Answers || p.Carries < min(shortestLarge, p.Sends):
+		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
 			unanswered = append(unanswered, to)
 		default:
 			slowest, sends = max(slowest, p.Took), max(sends, p.Sends)
@@ -392,7 +392,7 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 				"interfaces to %d and set network.mtu: %d in the cluster file", worst.Carries,
 				worst.Carries-network.Overhead(v.cluster, worst.To)))
 	case len(unknown) > 0:
-		return unfound(strings.Join(unknown, "; "))
+		return notChecked(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:
 		return warn("", 0,
 			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
@@ -404,7 +404,7 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 }
 
 // hostAt returns the name of the cluster's host that has the address, or "" if there is none.
-func (v *surveyed) name(a netip.Addr) string {
+func (v *surveyResult) hostAt(a netip.Addr) string {
 	if v.names == nil {
 		v.names = map[netip.Addr]string{}
 		for _, o := range v.cluster.Hosts {
@@ -416,17 +416,17 @@ func (v *surveyed) name(a netip.Addr) string {
 	return v.names[a]
 }
 
-func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
+func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
 		func(p plan.Finding) bool { return p.Kind == plan.KindPorts && p.Host == h.Name }) {
 		return nil // the plan already reports the conflict
 	}
 	var list []measure.Listener
 	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
-		return unfound(why)
+		return notChecked(why)
 	}
-	needed := portsOf(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
-	if who := taken(needed, list); len(who) > 0 {
+	needed := listenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
+	if who := portConflicts(needed, list); len(who) > 0 {
 		return fail("", 0, portsMessage+strings.Join(who, "; "), portsRemedy)
 	}
 	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
@@ -434,15 +434,15 @@ func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
 
 // planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
 // checks the clocks.
-func (v *surveyed) planned() []Check {
+func (v *surveyResult) planChecks() []Check {
 	if v.plan == nil {
 		clocks := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
 		c := fail("", 0, v.noPlan,
 			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
 		c[0].Name = checkPlan
-		return append(ofProblems(clocks), c...)
+		return append(problemChecks(clocks), c...)
 	}
-	list := ofProblems(v.plan.Problems)
+	list := problemChecks(v.plan.Problems)
 	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, what string) {
 		for i := range v.plan.Steps {
 			s := &v.plan.Steps[i]
@@ -464,7 +464,7 @@ func (v *surveyed) planned() []Check {
 }
 
 // problemChecks converts the problems that need the user's attention into checks.
-func ofProblems(problems []plan.Finding) []Check {
+func problemChecks(problems []plan.Finding) []Check {
 	var list []Check
 	for _, p := range problems {
 		p = p.Judged()

@@ -24,7 +24,7 @@ func defaultCheckpoints() facts.Checkpoints {
 // running.
 func withCheckpoints(t *testing.T, r recorded, down string) Input {
 	t.Helper()
-	w := r.wish(t)
+	w := r.input(t)
 	for host := range r.is {
 		if f, there := w.Hosts[host]; there {
 			f.Kubernetes.Checkpoints = defaultCheckpoints()
@@ -51,7 +51,7 @@ func TestDrainsForCheckpoints(t *testing.T) {
 			all},
 		{"one worker", recorded{file: planesFile + workerFile + staticPolicy, is: running.is}, "", "cp1 cp2 cp3",
 			"cp1 cp2 cp3 w1"},
-		{"standalone kubelets", recorded{file: apartFile + w2 + staticPolicy, is: apart}, "", all,
+		{"standalone kubelets", recorded{file: dedicatedEtcdFile + w2 + staticPolicy, is: apart}, "", all,
 			"cp1 cp2 cp3 e1 e2 e3 w1 w2"},
 	} {
 		steps, _ := Standard(everything())(withCheckpoints(t, c.cluster, c.down))

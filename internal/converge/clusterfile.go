@@ -45,7 +45,7 @@ func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 // deferHealthyFile removes the steps that store the healthy cluster file from a plan while the plan has any other work,
 // so that they run last. Unreachable hosts do not count, because among thousands of hosts one is always down.
 // canRollBack reports whether a different file is stored as the last healthy one.
-func healthyLast(p *plan.Plan) (wayBack bool) {
+func deferHealthyFile(p *plan.Plan) (canRollBack bool) {
 	left := p.Blocked()
 	for i := range p.Steps {
 		s := &p.Steps[i]
@@ -53,7 +53,7 @@ func healthyLast(p *plan.Plan) (wayBack bool) {
 			left = left || s.Work() || len(s.Unknown)+len(s.Blocked) > 0
 			continue
 		}
-		wayBack = wayBack || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
+		canRollBack = canRollBack || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
 			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
 				return c.What == "content"
 			})
@@ -62,11 +62,11 @@ func healthyLast(p *plan.Plan) (wayBack bool) {
 	if left {
 		p.Steps = withoutHealthy(p.Steps)
 	}
-	return wayBack
+	return canRollBack
 }
 
 // onlyHealthyFileLeft reports whether storing the healthy cluster file is the only remaining work.
-func onlyHealthy(p *plan.Plan) bool {
+func onlyHealthyFileLeft(p *plan.Plan) bool {
 	work := func(s plan.StepChange) bool { return s.Work() }
 	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutHealthy(slices.Clone(p.Steps)), work)
 }

@@ -61,7 +61,7 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.stage(b)
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, Begin: w.After, Bundle: now.bundle,
-		Ahead: now.ahead, Leaves: now.leaves, Restored: w.Restored,
+		Ahead: now.ahead, Leaves: now.previous, Restored: w.Restored,
 		Running: w.running(),
 
 		Executor: executor(w.Cluster, w.Hosts),

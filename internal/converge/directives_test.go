@@ -50,7 +50,7 @@ var directives = map[int]string{
 }
 
 // introducedIn returns the first systemd version that understands a line.
-func broughtBy(line string) (version int, known bool) {
+func introducedIn(line string) (version int, known bool) {
 	name, value, _ := strings.Cut(line, "=")
 	if strings.HasPrefix(name, "Exec") {
 		prefix, _, _ := strings.Cut(value, "/")
@@ -98,7 +98,7 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 	lines := map[string]string{} // each line, and a file that contains it
 	for _, r := range clusters {
 		for _, b := range []*bundle.Bundle{withOptional(everything()), withoutHostImages(everything())} {
-			w := r.wish(t)
+			w := r.input(t)
 			f := w.Hosts["cp1"]
 			f.NoExec = facts.ProgramDirs()
 			w.Hosts["cp1"] = f
@@ -129,7 +129,7 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 		if line == "" || line[0] == '#' || line[0] == '[' {
 			continue
 		}
-		if version, known := broughtBy(line); !known {
+		if version, known := introducedIn(line); !known {
 			t.Errorf("%s has %q: look up the systemd version that introduced it, and add it to the table", file, line)
 		} else if version > oldestSystemd {
 			t.Errorf("%s has %q, which needs systemd %d", file, line, version)

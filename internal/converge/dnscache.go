@@ -18,7 +18,7 @@ const dnsCacheRemedy = "Pods fall back to the cluster DNS, immediately if the qu
 
 // dnsCacheTargets returns a target that sends the cluster DNS query to the node's DNS cache, if the node's Pods are
 // configured to use one.
-func (v *seen) dnsCacheTargets(node string, ask measure.Target) []target {
+func (v *statusData) dnsCacheTargets(node string, ask measure.Target) []target {
 	a := v.cluster.DNSCacheAddress()
 	if !slices.Contains(v.hosts[node].DNSCache, facts.DNSCacheAddress{Address: a, InUse: true}) {
 		return nil

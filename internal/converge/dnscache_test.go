@@ -15,7 +15,7 @@ import (
 // Kubelets hand out the cache's address only once it exists. Nodes that join with kubeadm have no cache and must not
 // get the address.
 func TestKubeletsAndDNSCache(t *testing.T) {
-	w := topologies(t)["DNS cache"].wish(t)
+	w := topologies(t)["DNS cache"].input(t)
 	steps, _ := Standard(everything())(w)
 	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 		t.Error(err)

@@ -18,12 +18,12 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 	t.Helper()
 	plane, worker := runningHosts(t)
 	is, members := map[string]facts.Kubernetes{}, map[string]string{}
-	w := wishOf(t, file, func(name string, f *facts.Host) {
+	w := inputFor(t, file, func(name string, f *facts.Host) {
 		if is[name] = worker; strings.HasPrefix(name, "cp") {
 			is[name], members[name] = plane, f.Addresses[0].String()
 		}
 	})
-	with(is, members)
+	withEtcdMembers(is, members)
 	version, as, _ := strings.Cut(api, "/")
 	for name, h := range w.Hosts {
 		h.Kubernetes = is[name]
@@ -139,7 +139,7 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 
 // The group of etcd hosts may span two etcd clusters, so it does not guard the quorum of either.
 func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
-	steps, _ := Standard(everything())(topologies(t)["running, upgrade of kubelets with dedicated etcd"].wish(t))
+	steps, _ := Standard(everything())(topologies(t)["running, upgrade of kubelets with dedicated etcd"].input(t))
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]
 	if !slices.Equal(s.OtherGroups, []string{cluster.MainMembers}) {
 		t.Errorf("the step's other groups are %q", s.OtherGroups)

@@ -18,29 +18,29 @@ import (
 
 const (
 	// endpointProbeTime is the time limit for a host to check that the API responds at the endpoint.
-	wayTime = 10 * time.Second
+	endpointProbeTime = 10 * time.Second
 	// maxEndpointProbers limits how many hosts probe the endpoint for a plan; thousands would give the same result.
 	// Status probes from all hosts.
-	maxAskers = 5
+	maxEndpointProbers = 5
 )
 
 // endpointProblems checks that one of the cluster's API servers responds at the external endpoint. It applies only to a
 // running cluster, since no API server can respond before bootstrap.
 func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 	hosts map[string]facts.Host) ([]plan.Finding, error) {
-	askers := askersOf(c, hosts)
-	if len(askers) == 0 {
+	probers := endpointProbers(c, hosts)
+	if len(probers) == 0 {
 		return nil, nil
 	}
-	probe := loadbalancer.Way(c)
+	probe := loadbalancer.EndpointProbe(c)
 	var mu sync.Mutex
 	unhealthy := map[string]string{}
 	err := s.fleet.each(ctx, func(m *member) {
 		name := m.host.Name
-		if !slices.Contains(askers, name) {
+		if !slices.Contains(probers, name) {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, wayTime)
+		limited, cancel := context.WithTimeout(ctx, endpointProbeTime)
 		defer cancel()
 		client, err := s.fleet.connected(limited, name)
 		if err != nil {
@@ -60,21 +60,21 @@ func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 	if err != nil {
 		return nil, err
 	}
-	return unreachableEndpoint(c, askers, unhealthy), nil
+	return unreachableEndpoint(c, probers, unhealthy), nil
 }
 
 // endpointProbers returns the hosts that probe an external endpoint. It prefers nodes that use the endpoint, because
 // control planes may be unable to reach themselves through a load balancer that works for other hosts. It omits hosts
 // that cannot verify the API server yet.
-func askersOf(c *cluster.Cluster, hosts map[string]facts.Host) []string {
+func endpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	if c.Endpoint.Kind != v1alpha1.ExternalEndpoint {
 		return nil
 	}
-	var led, planes []string
+	var users, planes []string
 	for _, h := range c.Nodes() {
 		switch k := hosts[h.Name].Kubernetes; {
 		case c.UsesEndpoint(h) && k.Joined:
-			led = append(led, h.Name)
+			users = append(users, h.Name)
 		case slices.Contains(h.Roles, v1alpha1.ControlPlane) && k.API:
 			planes = append(planes, h.Name)
 		}
@@ -82,8 +82,8 @@ func askersOf(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	switch {
 	case len(planes) == 0: // no API server is running
 		return nil
-	case len(led) > 0:
-		return led[:min(len(led), maxAskers)]
+	case len(users) > 0:
+		return users[:min(len(users), maxEndpointProbers)]
 	}
 	return planes[:1]
 }

@@ -57,7 +57,7 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 		{"there is no cluster yet", external, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := askersOf(withEndpoint(t, c.endpoint), c.hosts); !slices.Equal(got, c.want) {
+			if got := endpointProbers(withEndpoint(t, c.endpoint), c.hosts); !slices.Equal(got, c.want) {
 				t.Errorf("%q, want %q", got, c.want)
 			}
 		})
@@ -96,7 +96,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := withEndpoint(t, c.endpoint)
-			v := seen{cluster: model, unhealthy: c.unhealthy, hosts: map[string]facts.Host{},
+			v := statusData{cluster: model, unhealthy: c.unhealthy, hosts: map[string]facts.Host{},
 				found: map[string]resource.Found{}}
 			for _, h := range model.Hosts {
 				v.hosts[h.Name] = facts.Host{}
@@ -116,7 +116,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 	}
 }
 
-const floating = "{kind: keepalived, address: 10.0.0.10}"
+const vipEndpoint = "{kind: keepalived, address: 10.0.0.10}"
 
 // Status shows the holder of the virtual IP, and reports an error if there is none or more than one.
 func TestVRRPHosts(t *testing.T) {
@@ -136,16 +136,16 @@ func TestVRRPHosts(t *testing.T) {
 		{"the unreachable host may hold it", map[string]facts.Host{"cp1": none, "cp2": none}, nil, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			model := withEndpoint(t, floating)
-			v := seen{cluster: model, hosts: c.hosts, missing: map[string]string{"cp3": "no route to host"},
-				asked: "cp1"}
+			model := withEndpoint(t, vipEndpoint)
+			v := statusData{cluster: model, hosts: c.hosts, missing: map[string]string{"cp3": "no route to host"},
+				apiHost: "cp1"}
 			e := v.endpoint()
 			if !slices.Equal(e.Holders, c.holders) || len(e.Balancers) != 3 || len(e.Paths) != 2 ||
 				e.Public != "10.0.0.10:6443" {
 				t.Errorf("got %+v", e)
 			}
-			f := &found{}
-			v.ofVIP(f, e)
+			f := &findingList{}
+			v.addVIPFindings(f, e)
 			if c.wrong == "" && len(f.list) > 0 || c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong ||
 				f.list[0].Remedy == "") {
 				t.Errorf("got findings %+v", f.list)
@@ -166,14 +166,14 @@ func TestAskedForTheFloatingAddress(t *testing.T) {
 		missing              map[string]string
 		asked                int
 	}{
-		{"no host holds it", floating, "cp1", all, nil, 1},
-		{"a host holds it", floating, "cp1", held, nil, 0},
-		{"a host is unreachable", floating, "cp1", all, map[string]string{"cp2": "x"}, 0},
-		{"not a VRRP host", floating, "w1", all, nil, 0},
+		{"no host holds it", vipEndpoint, "cp1", all, nil, 1},
+		{"a host holds it", vipEndpoint, "cp1", held, nil, 0},
+		{"a host is unreachable", vipEndpoint, "cp1", all, map[string]string{"cp2": "x"}, 0},
+		{"not a VRRP host", vipEndpoint, "w1", all, nil, 0},
 		{"another kind", external, "cp1", all, nil, 0},
 	} {
-		v := surveyed{cluster: withEndpoint(t, c.endpoint), hosts: c.hosts, missing: c.missing}
-		if got := v.free(*v.cluster.Host(c.host)); len(got) != c.asked {
+		v := surveyResult{cluster: withEndpoint(t, c.endpoint), hosts: c.hosts, missing: c.missing}
+		if got := v.unclaimedVIP(*v.cluster.Host(c.host)); len(got) != c.asked {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}
@@ -181,12 +181,12 @@ func TestAskedForTheFloatingAddress(t *testing.T) {
 
 func TestPortsOfHolders(t *testing.T) {
 	for endpoint, want := range map[string]string{
-		"{}":     "6443/tcp kube-apiserver",
-		floating: "6443/tcp kube-apiserver, 16443/tcp haproxy, 16444/tcp haproxy",
+		"{}":        "6443/tcp kube-apiserver",
+		vipEndpoint: "6443/tcp kube-apiserver, 16443/tcp haproxy, 16444/tcp haproxy",
 	} {
 		c := withEndpoint(t, endpoint)
 		var got []string
-		for _, p := range portsOf(declared(c), *c.Host("cp1")) {
+		for _, p := range listenPorts(declared(c), *c.Host("cp1")) {
 			if p.Process == "haproxy" || p.Process == "kube-apiserver" {
 				got = append(got, p.String()+" "+p.Process)
 			}
@@ -199,13 +199,13 @@ func TestPortsOfHolders(t *testing.T) {
 
 func TestJoinByAnEndpoint(t *testing.T) {
 	for endpoint, want := range map[string]string{
-		"{}":     "10.0.0.12 api.prod.internal",
-		external: "10.0.0.10 api.prod.internal",
-		floating: "10.0.0.10 api.prod.internal",
+		"{}":        "10.0.0.12 api.prod.internal",
+		external:    "10.0.0.10 api.prod.internal",
+		vipEndpoint: "10.0.0.10 api.prod.internal",
 		"{kind: external, address: 10.0.0.10, local: true}": "10.0.0.12 api.prod.internal",
 		"{kind: external, address: api.example.com}":        "",
 	} {
-		if j := joinBy(withEndpoint(t, endpoint), "cp2", nil, kubeapi.MadeToken{Token: "t"}); j.Hosts != want {
+		if j := joinInstructions(withEndpoint(t, endpoint), "cp2", nil, kubeapi.MadeToken{Token: "t"}); j.Hosts != want {
 			t.Errorf("%s: %q, want %q", endpoint, j.Hosts, want)
 		}
 	}
@@ -228,7 +228,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec, err := v1alpha1.Parse("cluster.yaml",
-				[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\nendpoint: "+floating+
+				[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\nendpoint: "+vipEndpoint+
 					"\nhosts:\n"+
 					"- {name: \"cp[1-3]\", address: \"10.0.0.[11-13]\", roles: [control-plane]}\n"+
 					"- {name: \"w[1-2]\", address: \"10.0.0.[21-22]\", roles: [worker]}\n"+c.more))
@@ -247,7 +247,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 					Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0], 24)}}}
 				w.Hosts[h.Name] = f
 			}
-			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(model, w.Hosts) }
+			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(model, w.Hosts) }
 			steps, problems := Standard(everything())(w)
 			if got := blocking(problems); len(got) > 0 {
 				t.Errorf("unexpected blockers: %q", got)
@@ -289,7 +289,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	f := w.Hosts["w1"]
 	f.Ways.Balancer = true
 	w.Hosts["w1"] = f
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(model, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(model, w.Hosts) }
 	steps, _ := Standard(withoutHostImages(everything()))(w)
 	var have []string
 	for _, s := range steps {
@@ -305,7 +305,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 }
 
 // runningPlane returns the facts of running control plane number n, out of cp1, cp2 and cp3 with one etcd member each.
-func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
+func runningPlane(k facts.Kubernetes, n string) facts.Kubernetes {
 	k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1",
 		"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
 	k.Etcd.Leader, k.Etcd.Quorum, k.Etcd.ID, k.Etcd.Members = "1", true, n, nil
@@ -320,7 +320,7 @@ func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
 func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, balancers []string,
 	leaving ...facts.Leaver) ([]plan.Step, []plan.Finding) {
 	t.Helper()
-	return topologyOf(t, file, func(name string, f *facts.Host) {
+	return topologyFunc(t, file, func(name string, f *facts.Host) {
 		f.Kubernetes = is[name]
 		f.Ways.Balancer = slices.Contains(balancers, name)
 	}, leaving...)
@@ -333,9 +333,9 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	file := strings.Replace(planesFile, "cp3, address: 10.0.0.13", "cp4, address: 10.0.0.14", 1) + workerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	gone := facts.Leaver{InventoryHost: facts.InventoryHost{Name: "cp3", Roles: []string{"control-plane"}},
-		Host: &facts.Host{Kubernetes: planeOf(plane, "3")}}
-	steps, problems := topologyWith(t, file, map[string]facts.Kubernetes{"cp1": planeOf(plane, "1"),
-		"cp2": planeOf(plane, "2"), "w1": worker}, []string{"w1"}, gone)
+		Host: &facts.Host{Kubernetes: runningPlane(plane, "3")}}
+	steps, problems := topologyWith(t, file, map[string]facts.Kubernetes{"cp1": runningPlane(plane, "1"),
+		"cp2": runningPlane(plane, "2"), "w1": worker}, []string{"w1"}, gone)
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
@@ -360,17 +360,17 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 // Adding a control plane never creates a cycle of steps, whatever the other hosts run. topology checks for cycles.
 func TestControlPlanesCome(t *testing.T) {
 	plane, worker := runningHosts(t)
-	broken := planeOf(plane, "3")
+	broken := runningPlane(plane, "3")
 	broken.API, broken.Etcd = false, facts.Etcd{Data: true, Log: true, InitialCluster: broken.Etcd.InitialCluster,
 		Unhealthy: "it does not answer"}
-	learner := planeOf(plane, "3")
+	learner := runningPlane(plane, "3")
 	learner.Etcd.Learner, learner.Etcd.Quorum = true, false
-	unserved := planeOf(plane, "3")
+	unserved := runningPlane(plane, "3")
 	unserved.API, unserved.Manifests = false, map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
 	const another = "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	two := strings.SplitAfter(planesFile, "\n")[0] + strings.SplitAfter(planesFile, "\n")[1]
-	three := map[string]facts.Kubernetes{"cp1": planeOf(plane, "1"), "cp2": planeOf(plane, "2"),
-		"cp3": planeOf(plane, "3"), "w1": worker}
+	three := map[string]facts.Kubernetes{"cp1": runningPlane(plane, "1"), "cp2": runningPlane(plane, "2"),
+		"cp3": runningPlane(plane, "3"), "w1": worker}
 	with := func(is map[string]facts.Kubernetes, name string, k facts.Kubernetes) map[string]facts.Kubernetes {
 		is = maps.Clone(is)
 		is[name] = k
@@ -379,14 +379,14 @@ func TestControlPlanesCome(t *testing.T) {
 	member := func(n string) facts.Kubernetes {
 		k := worker
 		k.Formed, k.Kubelet, k.Manifests, k.Etcd = true, true,
-			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}, planeOf(plane, n).Etcd
+			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}, runningPlane(plane, n).Etcd
 		for i := range k.Etcd.Members {
 			k.Etcd.Members[i] = facts.EtcdMember{ID: k.Etcd.Members[i].ID, Name: "e" + k.Etcd.Members[i].ID,
 				PeerURLs: []string{"https://10.0.0.3" + k.Etcd.Members[i].ID + ":2380"}}
 		}
 		return k
 	}
-	beside := planeOf(plane, "")
+	beside := runningPlane(plane, "")
 	beside.Etcd, beside.Manifests = facts.Etcd{},
 		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	apart := map[string]facts.Kubernetes{"cp1": beside, "cp2": beside, "cp3": beside, "w1": worker, "e1": member("1"),

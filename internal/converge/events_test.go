@@ -23,7 +23,7 @@ hosts:
 - {name: 'ev[1-3]', address: '10.0.0.[21-23]', roles: [control-plane]}
 `
 
-func modelOf(t *testing.T, file string) *cluster.Cluster {
+func loadCluster(t *testing.T, file string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
 	if err != nil {
@@ -39,7 +39,7 @@ func modelOf(t *testing.T, file string) *cluster.Cluster {
 // withEvents returns the steps and findings for a cluster in which all hosts have the facts in is.
 func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, []plan.Finding) {
 	t.Helper()
-	c := modelOf(t, eventsAlone+events)
+	c := loadCluster(t, eventsAlone+events)
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -47,7 +47,7 @@ func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, 
 		f.Kubernetes = is
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	steps, problems := Standard(everything())(w)
 	if err := plan.Check(steps, groups(c)); err != nil {
 		t.Error(err)
@@ -98,7 +98,7 @@ func TestEventsMove(t *testing.T) {
 			func(p plan.Finding) bool { return p.Careful && strings.Contains(p.Message, part) })
 	}
 	moves := func(events string, k facts.Kubernetes) []plan.Finding {
-		c := component.Context{Cluster: modelOf(t, eventsAlone+events), Hosts: map[string]facts.Host{}}
+		c := component.Context{Cluster: loadCluster(t, eventsAlone+events), Hosts: map[string]facts.Host{}}
 		for _, h := range c.Cluster.Hosts {
 			c.Hosts[h.Name] = facts.Host{Kubernetes: k}
 		}
@@ -172,7 +172,7 @@ func serving(t *testing.T) map[string]facts.Kubernetes {
 	plane, worker := runningHosts(t)
 	plane.Settings = map[string]string{}
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker, "w2": worker}
-	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
+	withEtcdMembers(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
 	return is
 }
 
@@ -208,7 +208,7 @@ func TestEventsMoveToAnotherHost(t *testing.T) {
 func TestEventsOnOneControlPlaneMore(t *testing.T) {
 	is := serving(t)
 	delete(is, "cp3")
-	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
+	withEtcdMembers(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
 	steps, problems := topology(t, eventsFile+"etcd: {events: {hosts: ['cp[1-3]']}}\n", is)
 	if got := blocking(problems); len(got) > 0 {

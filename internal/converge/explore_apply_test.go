@@ -59,7 +59,7 @@ func (w *clusterModel) apply() error {
 		if err != nil || last.Interrupted {
 			w.violation("the engine left steps waiting: %v", err)
 		}
-		if last.Done == 0 || broken(last) {
+		if last.Done == 0 || hasPermanentFailure(last) {
 			return &IncompleteError{Plan: p, Result: last}
 		}
 	}
@@ -238,7 +238,7 @@ func (w *clusterModel) converge(err error) {
 	}
 	c := w.input.Cluster
 	for _, e := range c.EtcdClusters() {
-		if got := w.voters(e.Name); len(got) != len(e.Hosts) || countHosts(got, e.Carries) != len(got) {
+		if got := w.voters(e.Name); len(got) != len(e.Hosts) || countHosts(got, e.HasHost) != len(got) {
 			w.violation("%s ends with the voters %v", e.Name, got)
 		}
 	}

@@ -320,7 +320,7 @@ func (a *action) applyToEtcd(r resource.Resource) error {
 }
 
 func (a *action) removeMember(etcd, host string) error {
-	if a.etcdCluster(etcd).Carries(host) {
+	if a.etcdCluster(etcd).HasHost(host) {
 		a.violation("%s removes a member that the cluster file wants and that has its data", a.step)
 	}
 	others := slices.DeleteFunc(a.voters(etcd), func(voter string) bool { return voter == host })

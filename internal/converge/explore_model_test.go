@@ -68,7 +68,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	w := &clusterModel{t: t, scenario: s, trial: trial{rollout: c.rollout}, start: time.Now(),
 		machines: map[string]*machine{}, members: map[string][]facts.EtcdMember{}, leaving: s.input.Leaving,
 		worked: map[plan.StepID]bool{}, restarted: map[plan.StepID]bool{}}
-	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).Every() {
+	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).AllFacts() {
 		w.machines[name] = newMachine(f)
 		for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
 			if listed := f.Kubernetes.EtcdOf(etcd).Members; listed != nil {

@@ -48,7 +48,7 @@ type manifestInfo struct {
 }
 
 func newScenario(t *testing.T, r recorded) *scenario {
-	s := &scenario{input: r.wish(t), existing: r.is, builds: map[string]*build{}, manifests: map[string]manifestInfo{}}
+	s := &scenario{input: r.input(t), existing: r.is, builds: map[string]*build{}, manifests: map[string]manifestInfo{}}
 	keys, findings := s.input.Keys()
 	s.input.Keys = func() (Keys, []plan.Finding) { return keys, findings }
 	plane, worker := runningHosts(t)

@@ -21,8 +21,8 @@ const externalTime = 10 * time.Second
 
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
-func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External, []plan.Finding, error) {
-	x := externalOf(w)
+func (s *Session) queryExternalEtcd(ctx context.Context, w Input) (etcdcomponent.External, []plan.Finding, error) {
+	x := recordedExternalEtcd(w)
 	if !w.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
 	}
@@ -71,9 +71,9 @@ func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External
 }
 
 // recordedExternalEtcd returns what the hosts record about the external etcd.
-func externalOf(w Input) etcdcomponent.External {
+func recordedExternalEtcd(w Input) etcdcomponent.External {
 	x := etcdcomponent.External{Cluster: w.Cluster, Hosts: component.Context{Hosts: w.Hosts,
-		Leaving: w.Leaving}.Every()}
+		Leaving: w.Leaving}.AllFacts()}
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			x.Unreachable = append(x.Unreachable, h.Name)
@@ -89,6 +89,6 @@ func externalOf(w Input) etcdcomponent.External {
 
 // etcdBelongsToUser reports whether etcd files on a host belong to the user and not to the cluster. A member of an
 // external etcd may run on one of the cluster's hosts.
-func besideExternal(c *cluster.Cluster, f facts.Host) bool {
+func etcdBelongsToUser(c *cluster.Cluster, f facts.Host) bool {
 	return c.Etcd.External.Wanted() && f.Kubernetes.Manifests[facts.MainEtcd+".yaml"] == ""
 }

@@ -79,7 +79,7 @@ func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 // A host writes a file only once, however many programs use it, and a user's file never overwrites one of Kubewright's.
 func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	const ours = "/etc/kubernetes/audit-policy.yaml"
-	w := wishOf(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+
+	w := inputFor(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+
 		"apiServer: {extraArgs: {token-auth-file: /tokens, tracing-config-file: "+ours+"}}\n",
 		func(_ string, f *facts.Host) {
 			f.Kubernetes = facts.Kubernetes{Formed: true,
@@ -90,7 +90,7 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 			File: v1alpha1.File{Path: path, Mode: "0644", Owner: "root:root"}})
 	}
 	steps, _ := Standard(everything())(w)
-	steps, problems := own(w.Cluster, steps)
+	steps, problems := dropConflictingFiles(w.Cluster, steps)
 	host := w.Cluster.With(v1alpha1.ControlPlane)[0].Name
 	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Host == host && p.Blocks }) {
 		t.Errorf("%s is not refused: %+v", ours, problems)

@@ -29,19 +29,19 @@ import (
 
 // findings returns the errors and then the warnings, each with its remedy. Causes come before their effects. It has no
 // side effects.
-func (v *seen) findings(s Status) []plan.Finding {
-	f := &found{list: []plan.Finding{}}
-	v.unreached(f)
+func (v *statusData) findings(s Status) []plan.Finding {
+	f := &findingList{list: []plan.Finding{}}
+	v.addUnreachableFindings(f)
 	f.problems(mounts.Findings(v.cluster, v.hosts))
-	if !v.there() {
-		v.unmade(f)
+	if !v.hasCluster() {
+		v.addNoClusterFinding(f)
 		return f.sorted()
 	}
 	if interrupted := interruptedRestore(v.cluster, v.hosts); len(interrupted) > 0 {
 		f.problems(interrupted) // all other problems are consequences of the restore
 		return f.sorted()
 	}
-	if v.known() {
+	if v.bootstrapped() {
 		_, problems := identify(v.cluster, v.hosts, "")
 		f.problems(problems)
 		f.problems(etcd.ExternalGuard(v.cluster, v.hosts))
@@ -51,48 +51,48 @@ func (v *seen) findings(s Status) []plan.Finding {
 	}
 	f.problems(controlplane.GuardEncryption(v.cluster, v.hosts))
 	if s.Etcd.External {
-		v.ofExternalEtcd(f, s.Etcd)
+		v.addExternalEtcdFindings(f, s.Etcd)
 	} else {
-		v.ofEtcd(f, s.Etcd)
+		v.addEtcdFindings(f, s.Etcd)
 	}
 	if s.EtcdEvents != nil {
-		v.ofEvents(f, *s.EtcdEvents)
+		v.addEventsEtcdFindings(f, *s.EtcdEvents)
 	}
-	v.ofAPI(f, s)
-	v.ofStaleData(f)
-	v.ofManifests(f)
-	v.ofProbes(f)
-	s = v.ofPrerequisites(f, s)
-	v.ofNodes(f, s)
-	v.ofEndpoint(f, s)
-	v.ofCluster(f, s)
-	v.ofPodNetwork(f, s.PodNetwork)
-	f.problems(unenforced(v.cluster.Network, v.tried.targets))
-	v.ofBackups(f, s.Backups)
-	v.ofUpgrade(f)
-	v.ofKeys(f)
-	ofVersions(f, s)
-	v.ofCertificates(f, s)
+	v.addAPIFindings(f, s)
+	v.addStaleDataFindings(f)
+	v.addManifestFindings(f)
+	v.addProbeFindings(f)
+	s = v.addPrerequisiteFindings(f, s)
+	v.addNodeFindings(f, s)
+	v.addEndpointFindings(f, s)
+	v.addAddonFindings(f, s)
+	v.addPodNetworkFindings(f, s.PodNetwork)
+	f.problems(unenforced(v.cluster.Network, v.probes.targets))
+	v.addBackupFindings(f, s.Backups)
+	v.addUpgradeFindings(f)
+	v.addKeyFindings(f)
+	addVersionFindings(f, s)
+	v.addCertificateFindings(f, s)
 	return f.sorted()
 }
 
 // findingList collects findings.
-type found struct{ list []plan.Finding }
+type findingList struct{ list []plan.Finding }
 
-func (f *found) fail(host, message, remedy string) { f.failOf("", host, message, remedy) }
+func (f *findingList) fail(host, message, remedy string) { f.failWithKind("", host, message, remedy) }
 
 // failWithKind is like fail, but sets the kind that diagnosis rules match on.
-func (f *found) failOf(kind plan.Kind, host, message, remedy string) {
+func (f *findingList) failWithKind(kind plan.Kind, host, message, remedy string) {
 	one := plan.Finding{Severity: plan.SeverityError, Kind: kind, Host: host, Message: message, Remedy: remedy}
 	f.list = append(f.list, one)
 }
 
-func (f *found) warn(host, message, remedy string) {
+func (f *findingList) warn(host, message, remedy string) {
 	f.list = append(f.list, plan.Finding{Severity: plan.SeverityWarning, Host: host, Message: message, Remedy: remedy})
 }
 
 // problems adds those problems of a plan that need the user's attention.
-func (f *found) problems(list []plan.Finding) {
+func (f *findingList) problems(list []plan.Finding) {
 	for _, p := range list {
 		if p = p.Judged(); p.Severity != "" {
 			f.list = append(f.list, p)
@@ -101,12 +101,12 @@ func (f *found) problems(list []plan.Finding) {
 }
 
 // withSeverity returns the findings that have severity s.
-func (f *found) of(s plan.Severity) []plan.Finding {
+func (f *findingList) withSeverity(s plan.Severity) []plan.Finding {
 	return slices.DeleteFunc(slices.Clone(f.list), func(f plan.Finding) bool { return f.Severity != s })
 }
 
-func (f *found) sorted() []plan.Finding {
-	return append(f.of(plan.SeverityError), f.of(plan.SeverityWarning)...)
+func (f *findingList) sorted() []plan.Finding {
+	return append(f.withSeverity(plan.SeverityError), f.withSeverity(plan.SeverityWarning)...)
 }
 
 // applyRepairs is the remedy for differences from the cluster file.
@@ -118,7 +118,7 @@ func seeLog(host, program string) string {
 }
 
 // addUnreachableFindings reports the hosts whose state could not be read.
-func (v *seen) unreached(f *found) {
+func (v *statusData) addUnreachableFindings(f *findingList) {
 	for _, h := range v.cluster.Hosts {
 		if why := v.unreachable(h.Name); why != "" {
 			f.fail(h.Name, why,
@@ -128,7 +128,7 @@ func (v *seen) unreached(f *found) {
 }
 
 // hasCluster reports whether any reachable host belongs to a cluster.
-func (v *seen) there() bool {
+func (v *statusData) hasCluster() bool {
 	for _, f := range v.hosts {
 		if f.Identity.Cluster != "" || len(f.Kubernetes.Manifests) > 0 {
 			return true
@@ -139,7 +139,7 @@ func (v *seen) there() bool {
 
 // bootstrapped reports whether a reachable host records that the cluster was bootstrapped. Only then does status report
 // inconsistencies between hosts; before that, plan and apply report what blocks them.
-func (v *seen) known() bool {
+func (v *statusData) bootstrapped() bool {
 	for _, f := range v.hosts {
 		if f.Kubernetes.Formed {
 			return true
@@ -148,7 +148,7 @@ func (v *seen) known() bool {
 	return false
 }
 
-func (v *seen) unmade(f *found) {
+func (v *statusData) addNoClusterFinding(f *findingList) {
 	if len(v.missing) > 0 || len(v.hosts) == 0 {
 		f.fail("", "no reachable host belongs to a cluster, and the state of the unreachable hosts is unknown",
 			"Bring the unreachable hosts back, then run the command again")
@@ -163,7 +163,7 @@ const noQuorum = ". Without a quorum the API server rejects writes and may not r
 // quota names the etcd database size limit in messages.
 const quota = "its quota; etcd rejects writes once the quota is reached"
 
-func (v *seen) ofEtcd(f *found, e EtcdStatus) {
+func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
 	switch e.Quorum {
 	case Unhealthy:
 		f.fail("", "etcd: "+e.Text()+noQuorum,
@@ -200,7 +200,7 @@ func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 		if a == "NOSPACE" {
 			message, kind = "etcd is full and rejects writes (alarm NOSPACE)", plan.KindFull
 		}
-		f.failOf(kind, "", message, alarmRemedy(main, e))
+		f.failWithKind(kind, "", message, alarmRemedy(main, e))
 	}
 }
 
@@ -228,7 +228,7 @@ func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 }
 
 // addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
-func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
+func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 	commands := etcd.ExternalRemedy(v.cluster.Etcd.External, e.Alarms)
 	nearlyFull := "Find out what fills the database. " + commands // shown only once, since they cover all members
 	if len(e.Alarms) > 0 {
@@ -263,7 +263,7 @@ func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
 }
 
 // addEventsEtcdFindings reports problems of the etcd for events. The API keeps working without it.
-func (v *seen) ofEvents(f *found, e EtcdStatus) {
+func (v *statusData) addEventsEtcdFindings(f *findingList, e EtcdStatus) {
 	of := v.cluster.EventsEtcd()
 	switch e.Quorum {
 	case Unhealthy:
@@ -288,8 +288,8 @@ func (v *seen) ofEvents(f *found, e EtcdStatus) {
 // quorumFirst is the remedy for an API outage that etcd causes.
 const quorumFirst = "Restore the etcd quorum first: no API server becomes ready without it"
 
-func (v *seen) ofAPI(f *found, s Status) {
-	if v.asked == "" {
+func (v *statusData) addAPIFindings(f *findingList, s Status) {
+	if v.apiHost == "" {
 		through := ""
 		for _, b := range s.Endpoint.Balancers {
 			if b.State == Healthy {
@@ -338,7 +338,7 @@ func (v *seen) ofAPI(f *found, s Status) {
 }
 
 // addManifestFindings reports stray files in the static Pod manifest directory.
-func (v *seen) ofManifests(f *found) {
+func (v *statusData) addManifestFindings(f *findingList) {
 	for _, h := range v.cluster.CoreHosts() {
 		var pods []container.StaticPodFound
 		_ = v.found[h.Name].Get(container.StaticPodsReport{}.ID(), &pods) // other findings report the error
@@ -350,7 +350,7 @@ func (v *seen) ofManifests(f *found) {
 					"file in that directory, regardless of its extension, and alternates between the two",
 					file, p.Name, staticpod.Dir, p.Name)
 				if p.Ours {
-					f.failOf(plan.KindManifest, h.Name, message,
+					f.failWithKind(plan.KindManifest, h.Name, message,
 						"Run \"kubewright apply\" to move it out of that directory")
 				} else {
 					f.warn(h.Name, message, "Move it out of that directory")
@@ -365,7 +365,7 @@ func (v *seen) ofManifests(f *found) {
 }
 
 // addProbeFindings reports the first failing probe of each component on each host. Later probes fail as a consequence.
-func (v *seen) ofProbes(f *found) {
+func (v *statusData) addProbeFindings(f *findingList) {
 	for _, h := range v.cluster.Hosts {
 		failed := maps.Clone(v.unhealthy[h.Name])
 		if len(failed) == 0 {
@@ -398,9 +398,9 @@ func (v *seen) ofProbes(f *found) {
 	}
 }
 
-func (v *seen) ofNodes(f *found, s Status) {
+func (v *statusData) addNodeFindings(f *findingList, s Status) {
 	called := map[string]string{} // new names of renamed hosts, by old name
-	for name, was := range renamed(v.cluster, v.hosts, nil) {
+	for name, was := range renamedHosts(v.cluster, v.hosts, nil) {
 		called[was.Name] = name
 	}
 	for _, n := range s.Nodes {
@@ -409,7 +409,7 @@ func (v *seen) ofNodes(f *found, s Status) {
 		case n.State == Unhealthy && n.Why == uninitialized:
 			f.fail(n.Name, "no Pods are scheduled on the node: "+n.Why,
 				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
-		case v.asked != "" && n.State == Unhealthy && !kubelet:
+		case v.apiHost != "" && n.State == Unhealthy && !kubelet:
 			f.fail(n.Name, "the node is unhealthy: "+n.Why,
 				"Check \"journalctl -u kubelet\" on the host. "+applyRepairs)
 		case n.Cordoned:
@@ -424,7 +424,7 @@ func (v *seen) ofNodes(f *found, s Status) {
 				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
 		}
 	}
-	if v.asked != "" {
+	if v.apiHost != "" {
 		if why := v.api.Get(kubeapi.NodesReport{}.ID(), &[]kubeapi.NodeFound{}); why != "" {
 			f.fail("", "cannot list nodes: "+why,
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
@@ -432,8 +432,8 @@ func (v *seen) ofNodes(f *found, s Status) {
 	}
 }
 
-func (v *seen) ofEndpoint(f *found, s Status) {
-	noQuorum := v.asked == "" && s.Etcd.Quorum == Unhealthy
+func (v *statusData) addEndpointFindings(f *findingList, s Status) {
+	noQuorum := v.apiHost == "" && s.Etcd.Quorum == Unhealthy
 	for _, b := range s.Endpoint.Balancers {
 		if b.State != Unhealthy {
 			continue
@@ -450,7 +450,7 @@ func (v *seen) ofEndpoint(f *found, s Status) {
 		f.fail(b.Host, message+b.Why, remedy)
 	}
 	if s.Endpoint.Kind == v1alpha1.KeepalivedEndpoint {
-		v.ofVIP(f, s.Endpoint)
+		v.addVIPFindings(f, s.Endpoint)
 	}
 	for _, p := range s.Endpoint.Paths {
 		if p.State != Unhealthy {
@@ -472,7 +472,7 @@ func (v *seen) ofEndpoint(f *found, s Status) {
 
 // addVIPFindings reports a virtual IP that has no holder or several. Hosts are not queried at the same instant, so the
 // VIP may simply have moved in between.
-func (v *seen) ofVIP(f *found, e EndpointStatus) {
+func (v *statusData) addVIPFindings(f *findingList, e EndpointStatus) {
 	unreachable := func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" }
 	switch {
 	case len(e.Holders) > 1:
@@ -487,7 +487,7 @@ func (v *seen) ofVIP(f *found, e EndpointStatus) {
 	}
 }
 
-func (v *seen) ofCluster(f *found, s Status) {
+func (v *statusData) addAddonFindings(f *findingList, s Status) {
 	for _, a := range s.Addons {
 		if a.State == Unhealthy {
 			f.fail("", fmt.Sprintf("%s %s/%s: %s", a.Kind, a.Namespace, a.Name, a.Why),
@@ -495,15 +495,15 @@ func (v *seen) ofCluster(f *found, s Status) {
 					a.Namespace, strings.ToLower(a.Kind), a.Name, applyRepairs))
 		}
 	}
-	v.ofRequests(f, s.Requests)
+	v.addCSRFindings(f, s.Requests)
 }
 
 // addUpgradeFindings reports control planes that are still in the first stage of a minor version upgrade.
-func (v *seen) ofUpgrade(f *found) {
+func (v *statusData) addUpgradeFindings(f *findingList) {
 	for _, s := range (Input{Cluster: v.cluster, Hosts: v.hosts}).servers() {
-		if s.behaves < minor(s.version) {
+		if s.effectiveMinor < minor(s.version) {
 			f.warn(s.host,
-				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.version, s.behaves),
+				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.version, s.effectiveMinor),
 				"Run \"kubewright plan\" to see what the upgrade is waiting for and whether it can be rolled back")
 		}
 	}
@@ -511,9 +511,9 @@ func (v *seen) ofUpgrade(f *found) {
 
 // maxKubeletSkew is the number of minor versions that a kubelet may be older than an API server
 // (https://kubernetes.io/releases/version-skew-policy/).
-const maxOlder = 3
+const maxKubeletSkew = 3
 
-func ofVersions(f *found, s Status) {
+func addVersionFindings(f *findingList, s Status) {
 	if len(s.Versions) < 2 {
 		return
 	}
@@ -542,8 +542,8 @@ func ofVersions(f *found, s Status) {
 		case oldest == "" || !semver.IsValid(n.Version):
 		case semver.Compare(semver.MajorMinor(n.Version), semver.MajorMinor(oldest)) > 0:
 			f.fail(n.Name, fmt.Sprintf(newer, n.Version, oldest), applyRepairs)
-		case minor(newest)-minor(n.Version) > maxOlder:
-			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, maxOlder), applyRepairs)
+		case minor(newest)-minor(n.Version) > maxKubeletSkew:
+			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, maxKubeletSkew), applyRepairs)
 		}
 	}
 }
@@ -555,7 +555,7 @@ func minor(version string) int {
 }
 
 // addCertificateFindings adds one finding per host and kind of certificate, not one per certificate.
-func (v *seen) ofCertificates(f *found, s Status) {
+func (v *statusData) addCertificateFindings(f *findingList, s Status) {
 	for _, h := range v.cluster.Hosts {
 		why := v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
 		if why != "" && v.unreachable(h.Name) == "" {
@@ -568,13 +568,13 @@ func (v *seen) ofCertificates(f *found, s Status) {
 		}{
 			{func(c CertificateStatus) bool { return c.CA },
 				"Run \"kubewright certificates rotate --ca NAME\" to replace a CA"},
-			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, ofKubelet) },
+			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, kubeletDir) },
 				"Kubelets renew their own certificates. \"journalctl -u kubelet\" on the host shows why this one " +
 					"does not, and \"kubectl get csr\" shows whether its request is pending"},
 			{func(c CertificateStatus) bool { return c.Path == credential.ExternalEtcdClient },
 				"Replace the file in etcd.external.certificate with a new certificate, then apply"},
 			{func(c CertificateStatus) bool {
-				return !c.CA && !strings.HasPrefix(c.Path, ofKubelet) && c.Path != credential.ExternalEtcdClient
+				return !c.CA && !strings.HasPrefix(c.Path, kubeletDir) && c.Path != credential.ExternalEtcdClient
 			},
 				"Run \"kubewright apply\" to renew them"},
 		} {
@@ -592,7 +592,7 @@ func (v *seen) ofCertificates(f *found, s Status) {
 			}
 			if len(over) > 0 {
 				message := "certificates are expired or invalid: " + strings.Join(over, ", ")
-				f.failOf(plan.KindCertificate, h.Name, message, kind.remedy)
+				f.failWithKind(plan.KindCertificate, h.Name, message, kind.remedy)
 			}
 			if len(soon) > 0 {
 				f.warn(h.Name, "certificates expire soon: "+strings.Join(soon, ", "), kind.remedy)

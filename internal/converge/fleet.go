@@ -22,7 +22,7 @@ import (
 type Connect func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error)
 
 // maxHandshakes limits concurrent connection attempts. More would only compete for the workstation's CPU.
-const handshakes = 64
+const maxHandshakes = 64
 
 // fleet manages the hosts of a run. Each host has at most one agent at a time.
 type fleet struct {
@@ -44,21 +44,21 @@ type fleet struct {
 type member struct {
 	host v1alpha1.Host
 
-	held   chan struct{} // semaphore that guards the fields below; also held while connecting and locking
-	client *agent.Client
-	facts  facts.Host
-	err    error // why client is nil
-	met    bool  // a connection has succeeded at least once
-	dead   bool  // the first connection failed; it is not retried in this run
-	failed bool  // the failure has been reported
-	trying bool  // a connection attempt is running without holding the semaphore
+	held            chan struct{} // semaphore that guards the fields below; also held while connecting and locking
+	client          *agent.Client
+	facts           facts.Host
+	err             error // why client is nil
+	everConnected   bool  // a connection has succeeded at least once
+	dead            bool  // the first connection failed; it is not retried in this run
+	failureReported bool  // the failure has been reported
+	connecting      bool  // a connection attempt is running without holding the semaphore
 }
 
 func newMember(h v1alpha1.Host) *member { return &member{host: h, held: make(chan struct{}, 1)} }
 
 // acquire waits for exclusive access to the member, which can take as long as a connection attempt. It fails only if
 // ctx is done.
-func (m *member) hold(ctx context.Context) error {
+func (m *member) acquire(ctx context.Context) error {
 	select {
 	case m.held <- struct{}{}:
 		return nil
@@ -67,7 +67,7 @@ func (m *member) hold(ctx context.Context) error {
 	}
 }
 
-func (m *member) letGo() { <-m.held }
+func (m *member) release() { <-m.held }
 
 func newFleet(hosts []v1alpha1.Host, connect Connect, blobs agent.Blobs, keys agent.Keys, events event.Sink) *fleet {
 	f := &fleet{connect: connect, blobs: blobs, keys: keys, events: events, members: map[string]*member{},
@@ -86,7 +86,7 @@ func (f *fleet) event(v event.Event) {
 // each calls do for every host concurrently. It fails only if ctx is done.
 func (f *fleet) each(ctx context.Context, do func(m *member)) error {
 	var g errgroup.Group
-	g.SetLimit(handshakes)
+	g.SetLimit(maxHandshakes)
 	for _, m := range f.members {
 		g.Go(func() error {
 			if ctx.Err() == nil {
@@ -100,30 +100,30 @@ func (f *fleet) each(ctx context.Context, do func(m *member)) error {
 }
 
 // connectAll connects to the hosts without gathering facts, for a run that gathers them after it has taken the locks.
-func (f *fleet) begin(ctx context.Context) error {
+func (f *fleet) connectAll(ctx context.Context) error {
 	return f.each(ctx, func(m *member) {
-		if m.hold(ctx) != nil {
+		if m.acquire(ctx) != nil {
 			return
 		}
-		defer m.letGo()
+		defer m.release()
 		start := time.Now()
 		client, err := f.connectTo(ctx, m.host)
-		_ = f.reached(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in the member
+		_ = f.recordAttempt(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in the member
 	})
 }
 
 // gatherFacts connects to the hosts where necessary and gathers their facts. A host's error is stored in its member and
 // does not affect the other hosts.
-func (f *fleet) look(ctx context.Context) error {
-	return f.each(ctx, func(m *member) { f.lookAt(ctx, m) })
+func (f *fleet) gatherFacts(ctx context.Context) error {
+	return f.each(ctx, func(m *member) { f.gatherHostFacts(ctx, m) })
 }
 
 // gatherHostFacts is gatherFacts for one host.
-func (f *fleet) lookAt(ctx context.Context, m *member) {
-	if m.hold(ctx) != nil {
+func (f *fleet) gatherHostFacts(ctx context.Context, m *member) {
+	if m.acquire(ctx) != nil {
 		return
 	}
-	defer m.letGo()
+	defer m.release()
 	again := m.client != nil
 	if err := f.ensure(ctx, m); err != nil || !again {
 		return
@@ -142,7 +142,7 @@ func (f *fleet) ensure(ctx context.Context, m *member) error {
 	}
 	start := time.Now()
 	client, of, err := f.reach(ctx, m.host)
-	return f.reached(ctx, m, time.Since(start), client, of, err)
+	return f.recordAttempt(ctx, m, time.Since(start), client, of, err)
 }
 
 // alive reports whether the member is connected, and emits one event when its connection is lost. The caller must have
@@ -186,27 +186,27 @@ func (f *fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 }
 
 // recordAttempt stores the result of a connection attempt in m, which the caller must have acquired.
-func (f *fleet) reached(ctx context.Context, m *member, took time.Duration, client *agent.Client, of facts.Host,
+func (f *fleet) recordAttempt(ctx context.Context, m *member, took time.Duration, client *agent.Client, of facts.Host,
 	err error) error {
 	m.err = err
 	if err != nil {
 		if ctx.Err() == nil {
-			m.dead = !m.met
-			if !m.failed {
-				m.failed = true
+			m.dead = !m.everConnected
+			if !m.failureReported {
+				m.failureReported = true
 				f.event(event.Event{Kind: event.HostFailed, Host: m.host.Name, Error: err.Error()})
 			}
 		}
 		return err
 	}
 	m.client, m.facts = client, of
-	m.met, m.dead, m.failed = true, false, false
+	m.everConnected, m.dead, m.failureReported = true, false, false
 	f.event(event.Event{Kind: event.HostConnected, Host: m.host.Name, Elapsed: took})
 	return nil
 }
 
 // lockedHost returns a connected and locked host for use by package run.
-func (f *fleet) work(ctx context.Context, name string) (run.Host, error) {
+func (f *fleet) lockedHost(ctx context.Context, name string) (run.Host, error) {
 	c, err := f.client(ctx, name)
 	if err != nil {
 		return nil, err
@@ -222,15 +222,15 @@ func (f *fleet) client(ctx context.Context, name string) (*agent.Client, error) 
 	if holder == nil {
 		return nil, errors.New("internal error, please report it: the run holds no locks")
 	}
-	if err := f.keep(ctx, *holder); err != nil {
+	if err := f.restoreMajority(ctx, *holder); err != nil {
 		return nil, err
 	}
 	m := f.members[name]
-	if err := m.hold(ctx); err != nil {
+	if err := m.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer m.letGo()
-	if err := f.again(ctx, m); err != nil {
+	defer m.release()
+	if err := f.reconnect(ctx, m); err != nil {
 		return nil, err
 	}
 	if err := f.lock(ctx, m, *holder); err != nil {
@@ -240,14 +240,14 @@ func (f *fleet) client(ctx context.Context, name string) (*agent.Client, error) 
 }
 
 // reconnect connects to a host again if its connection was lost. The caller must have acquired m.
-func (f *fleet) again(ctx context.Context, m *member) error {
+func (f *fleet) reconnect(ctx context.Context, m *member) error {
 	err := f.ensure(ctx, m)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case !m.met:
+	case !m.everConnected:
 		return err // the host was never reachable, so there is no point in waiting for it
 	}
 	return &agent.LostError{Host: m.host.Name, Err: fmt.Errorf("reconnecting: %w", err)}
@@ -255,13 +255,13 @@ func (f *fleet) again(ctx context.Context, m *member) error {
 
 // reconnected returns the agent of a host, reconnecting if necessary. It is for long-running read-only commands, during
 // which a host may go down and come back.
-func (f *fleet) followed(ctx context.Context, name string) (*agent.Client, error) {
+func (f *fleet) reconnected(ctx context.Context, name string) (*agent.Client, error) {
 	m := f.members[name]
-	if err := m.hold(ctx); err != nil {
+	if err := m.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer m.letGo()
-	if err := f.again(ctx, m); err != nil {
+	defer m.release()
+	if err := f.reconnect(ctx, m); err != nil {
 		return nil, err
 	}
 	return m.client, nil
@@ -270,14 +270,14 @@ func (f *fleet) followed(ctx context.Context, name string) (*agent.Client, error
 // connected returns the existing agent of a host, without reconnecting or locking. It is for read-only use.
 func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, error) {
 	m := f.members[name]
-	if err := m.hold(ctx); err != nil {
+	if err := m.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer m.letGo()
+	defer m.release()
 	switch {
 	case m.client != nil:
 		return m.client, nil
-	case !m.met && m.err != nil:
+	case !m.everConnected && m.err != nil:
 		return nil, m.err // the original error explains the failure and its fix
 	}
 	return nil, &agent.LostError{Host: name, Err: m.err}
@@ -286,10 +286,10 @@ func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, erro
 // rename changes the name of a member, including its lock, and reconnects to it, because an agent requests keys and
 // certificates under the name that it was started with.
 func (f *fleet) rename(ctx context.Context, m *member, name string) error {
-	if err := m.hold(ctx); err != nil {
+	if err := m.acquire(ctx); err != nil {
 		return err
 	}
-	defer m.letGo()
+	defer m.release()
 	f.mu.Lock()
 	was := m.host.Name
 	delete(f.members, was)
@@ -322,15 +322,15 @@ func (f *fleet) shared(ctx context.Context, name string) (map[string][]byte, err
 
 // lockRemaining adopts the locks that are already taken and then locks all other reachable hosts. This ensures that
 // work left in progress by another run has finished before any host is observed.
-func (f *fleet) take(ctx context.Context, h agent.Holder, coreHosts []string) error {
+func (f *fleet) lockRemaining(ctx context.Context, h agent.Holder, coreHosts []string) error {
 	f.mu.Lock()
 	f.holder, f.coreHosts = &h, coreHosts
 	f.mu.Unlock()
 	return f.each(ctx, func(m *member) {
-		if m.hold(ctx) != nil {
+		if m.acquire(ctx) != nil {
 			return
 		}
-		defer m.letGo()
+		defer m.release()
 		if m.client != nil {
 			_ = f.lock(ctx, m, h) // the next use of the host retries and reports the error
 		}
@@ -345,7 +345,7 @@ func (f *fleet) holds(host string, c *agent.Client) bool {
 }
 
 // holdsMajority reports whether the run holds the locks of a majority of the core hosts.
-func (f *fleet) holdsMost() bool {
+func (f *fleet) holdsMajority() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := 0
@@ -359,8 +359,8 @@ func (f *fleet) holdsMost() bool {
 
 // restoreMajority reacquires locks that were lost with the connections to core hosts, until the run holds a majority
 // again. If another run has taken them in the meantime, this run fails.
-func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
-	if f.holdsMost() {
+func (f *fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
+	if f.holdsMajority() {
 		return nil
 	}
 	select {
@@ -371,7 +371,7 @@ func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 	defer func() { <-f.relocking }()
 	var unreachable []error
 	for _, name := range f.coreHosts {
-		if f.holdsMost() {
+		if f.holdsMajority() {
 			return nil
 		}
 		busy, err := lockHost{f, f.members[name]}.Lock(ctx, h)
@@ -385,7 +385,7 @@ func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 				fmt.Errorf("an earlier run's agent on %s is still finishing its work", name))
 		}
 	}
-	if f.holdsMost() {
+	if f.holdsMajority() {
 		return nil
 	}
 	return &agent.LostError{Host: "the run",
@@ -394,7 +394,7 @@ func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 }
 
 // agentExitTime is how long an agent can keep working after its run has ended.
-const finishing = agent.BeatTimeout + agent.Grace + 10*time.Second
+const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
 
 // lock takes the lock of a connected host. The caller must have acquired m. An agent whose connection was lost may
 // still be finishing its work, and lock waits for it. This includes agents of another run: that run must have ended,
@@ -414,7 +414,7 @@ func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 			f.locked[m.host.Name] = m.client
 			f.mu.Unlock()
 			return nil
-		case time.Since(start) > finishing:
+		case time.Since(start) > agentExitTime:
 			return &run.BusyError{Host: m.host.Name, Holder: *busy}
 		}
 		if !said {
@@ -439,10 +439,10 @@ type lockHost struct {
 }
 
 func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, error) {
-	if err := l.m.hold(ctx); err != nil {
+	if err := l.m.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer l.m.letGo()
+	defer l.m.release()
 	if err := l.f.ensure(ctx, l.m); err != nil {
 		return nil, &agent.LostError{Host: l.m.host.Name, Err: err}
 	}
@@ -459,10 +459,10 @@ func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, erro
 }
 
 func (l lockHost) Unlock(ctx context.Context) error {
-	if err := l.m.hold(ctx); err != nil {
+	if err := l.m.acquire(ctx); err != nil {
 		return err
 	}
-	defer l.m.letGo()
+	defer l.m.release()
 	if !l.f.holds(l.m.host.Name, l.m.client) {
 		return nil
 	}
@@ -477,8 +477,8 @@ func (f *fleet) close() {
 	var all sync.WaitGroup
 	for _, m := range f.members {
 		all.Go(func() {
-			_ = m.hold(context.Background()) // the current user releases the member when its context ends
-			defer m.letGo()
+			_ = m.acquire(context.Background()) // the current user releases the member when its context ends
+			defer m.release()
 			if m.client != nil {
 				m.client.Close()
 			}

@@ -24,7 +24,7 @@ func raise(w Input, alarms ...string) {
 func TestOrderWhileEtcdIsFull(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
-			w := r.wish(t)
+			w := r.input(t)
 			raise(w, "NOSPACE")
 			steps, _ := Standard(everything())(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
@@ -63,7 +63,7 @@ func TestFullEtcdSteps(t *testing.T) {
 			"alarm CORRUPT"},
 		{"no alarm", "nothing changes", func(Input) {}, "etcd defragmented", "", ""},
 	} {
-		w := all["running, "+c.topology].wish(t)
+		w := all["running, "+c.topology].input(t)
 		c.breaks(w)
 		steps, problems := Standard(everything())(w)
 		if got := strings.Join(hostsOf(steps, c.step), " "); got != c.hosts ||
@@ -76,7 +76,7 @@ func TestFullEtcdSteps(t *testing.T) {
 // Controller managers and schedulers exit when they cannot renew their leases, which does not mean that the quorum is
 // at risk.
 func TestFullEtcdHasItsOwnGroup(t *testing.T) {
-	steps, _ := Standard(everything())(topologies(t)["running, etcd is full"].wish(t))
+	steps, _ := Standard(everything())(topologies(t)["running, etcd is full"].input(t))
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })
 	if steps[i].Group != cluster.MainMembers {
 		t.Errorf("the member restarts in group %s", steps[i].Group)

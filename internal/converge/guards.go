@@ -12,7 +12,7 @@ import (
 
 // guards returns findings about changes that are unsafe or unsupported for the cluster.
 func (w Input) guards(c component.Context) []plan.Finding {
-	every := c.Every()
+	every := c.AllFacts()
 	var list []plan.Finding
 	for _, e := range c.Cluster.EtcdClusters() {
 		if c.Restore == nil || e.Events() {
@@ -21,11 +21,11 @@ func (w Input) guards(c component.Context) []plan.Finding {
 	}
 	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), w.External.Problems(), etcd.MoveEvents(c),
 		etcd.UnreachableEvents(c),
-		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), apart(c))
+		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), standaloneWarning(c))
 }
 
 // standaloneWarning warns about the limits of a new cluster whose control planes have no Node objects.
-func apart(c component.Context) []plan.Finding {
+func standaloneWarning(c component.Context) []plan.Finding {
 	if !c.Cluster.ControlPlane.Standalone || c.Running {
 		return nil
 	}

@@ -22,26 +22,26 @@ const (
 	holdersTime = 2 * time.Minute
 	// clientWindow is how long a client counts as active after its last request. podWindow is the same for a Pod; a Pod
 	// that rereads its token has a new one within that time.
-	lately     = 7 * 24 * time.Hour
-	podsLately = time.Hour
+	clientWindow = 7 * 24 * time.Hour
+	podWindow    = time.Hour
 )
 
 // lockoutRisk describes which clients a rotation move would lock out.
-type concern struct {
+type lockoutRisk struct {
 	certificates bool // clients with a certificate from the old Kubernetes CA
 	tokens       bool // clients with a token signed by the old key
 	copies       bool // clients that trust only an old CA
 }
 
-func (r rotations) concern(m rotation.Move) concern {
+func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
 	k := r.keys.State.Key(m.Name)
 	switch {
 	case m.Forgets():
-		return concern{copies: m.Name == rotation.Kubernetes}
+		return lockoutRisk{copies: m.Name == rotation.Kubernetes}
 	case m.Expired || r.wanted.Keys[m.Name].Distrusts(k):
-		return concern{}
+		return lockoutRisk{}
 	}
-	return concern{
+	return lockoutRisk{
 		certificates: m.Name == rotation.Kubernetes && m.To == rotation.Retiring,
 		tokens:       m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring,
 		copies:       m.Name == rotation.Kubernetes && m.To == rotation.Issuing && k.Bridge == "",
@@ -62,8 +62,8 @@ func (r rotations) reports() map[string][]resource.Report {
 	var holders kubeapi.HoldersReport
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
-		c, k := r.concern(m), r.keys.State.Key(name)
-		if !wanted || c == (concern{}) || asks == "" {
+		c, k := r.lockoutRisk(m), r.keys.State.Key(name)
+		if !wanted || c == (lockoutRisk{}) || asks == "" {
 			continue
 		}
 		holders.API.Servers = r.cluster.APIServers(asks)
@@ -72,7 +72,7 @@ func (r rotations) reports() map[string][]resource.Report {
 			holders.NewCA, holders.Before = strings.Join(pki.Digests([]byte(k.New)), ""), k.Since[rotation.Trusted]
 			continue
 		}
-		back := lately
+		back := clientWindow
 		if c.tokens {
 			back = 24 * time.Hour // each Pod uses about thirty tokens a day
 			holders.KeyID = pki.KeyID([]byte(k.New))
@@ -88,13 +88,13 @@ func (r rotations) reports() map[string][]resource.Report {
 }
 
 // rotationBlockers collects the reasons why a rotation move has to wait.
-type waiting struct {
+type rotationBlockers struct {
 	move rotation.Move
 	all  []plan.Finding
 }
 
 // add records that the move waits for names, unless names is empty.
-func (w *waiting) on(whom string, names []string, remedy string) {
+func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 	const most = 10
 	if len(names) == 0 {
 		return
@@ -110,29 +110,29 @@ func (w *waiting) on(whom string, names []string, remedy string) {
 
 // blockers returns the reasons why a move has to wait. The move also waits if a query about users of the old key
 // failed.
-func (r rotations) waits(m rotation.Move) []plan.Finding {
+func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
-	w := &waiting{move: m}
+	w := &rotationBlockers{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
 	// etcd might later be recovered from a member that missed the rewrite of the objects.
 	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
 		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
-	w.on("unreachable hosts", r.unreachable(needed), back)
+	w.add("unreachable hosts", r.unreachable(needed), back)
 	var leaving []string // departing hosts get no new keys, but keep serving until they are removed
 	for _, l := range r.leaving {
 		if l.Host != nil && len(l.Host.Kubernetes.Manifests) > 0 {
 			leaving = append(leaving, l.Name)
 		}
 	}
-	w.on("hosts to be removed", leaving, "The rotation continues when they have been removed")
-	w.on("another rotation", r.before(m), "The rotation continues when the other one has finished")
-	c := r.concern(m)
-	if w.all != nil || c == (concern{}) {
+	w.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
+	w.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
+	c := r.lockoutRisk(m)
+	if w.all != nil || c == (lockoutRisk{}) {
 		return w.all
 	}
-	w.on("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
-	r.holders(w, c)
+	w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
+	r.addOldKeyUsers(w, c)
 	if n := len(w.all); n > 0 && !m.Forgets() {
 		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
 			"\""
@@ -152,7 +152,7 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 // precedingRotation returns the rotation that must finish before move m, if any. The first kubelet CA takes over from
 // the Kubernetes CA, so those two never rotate together. Objects are not rewritten while a stolen key is still valid,
 // because a webhook that rejects one object would keep that key valid.
-func (r rotations) before(m rotation.Move) []string {
+func (r rotations) precedingRotation(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
 	other, moves := r.next(rotation.Kubernetes)
 	switch {
@@ -168,7 +168,7 @@ func (r rotations) before(m rotation.Move) []string {
 }
 
 // addOldKeyUsers adds the clients and objects that still depend on the old key.
-func (r rotations) holders(w *waiting, c concern) {
+func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 	var unknown []string
 	get := func(host string, report resource.Report, into any) {
 		if _, answered := r.hosts[host]; !answered {
@@ -181,13 +181,13 @@ func (r rotations) holders(w *waiting, c concern) {
 	var has kubeapi.Holders
 	get(executor(r.cluster, r.hosts), kubeapi.HoldersReport{}, &has)
 	if !w.move.Forgets() {
-		w.on("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
+		w.add("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
 			return r.cluster.Host(node) != nil
 		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
 	}
 	if c.copies {
-		w.on("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
-		w.on("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
+		w.add("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
+		w.add("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
 			" into their caBundle, issue new certificates for their servers, then apply again")
 	} else {
 		var uses []kubeapi.CredentialUse
@@ -199,7 +199,7 @@ func (r rotations) holders(w *waiting, c concern) {
 			uses = append(uses, here...)
 		}
 		if r.cluster.Audit.Disabled {
-			w.on("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
+			w.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
 				"Notify your users")
 		}
 		whom, remedy := "users with old kubeconfigs", "Unless their kubeconfigs have expired, ask these users to "+
@@ -207,7 +207,7 @@ func (r rotations) holders(w *waiting, c concern) {
 		if c.tokens {
 			whom, remedy = "clients that use old tokens", "Restart the clients that read their token only once"
 		}
-		w.on(whom, r.behind(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
+		w.add(whom, r.staleClients(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
 	}
 	if c.tokens {
 		var pods []string
@@ -216,17 +216,17 @@ func (r rotations) holders(w *waiting, c concern) {
 			get(h.Name, kubeapi.PodTokensReport{}, &here)
 			pods = append(pods, here...)
 		}
-		w.on("Secrets with old tokens", has.Secrets,
+		w.add("Secrets with old tokens", has.Secrets,
 			"Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
-		w.on("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
+		w.add("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
 	}
-	w.on("hosts that could not report users of the old key", unknown, "Apply again")
+	w.add("hosts that could not report users of the old key", unknown, "Apply again")
 }
 
 // staleClients returns the clients that used an old credential and have not started using a new one since. The audit
 // log does not record who signed a credential, so a credential counts as old if it first appeared before all control
 // planes signed with the new key.
-func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string {
+func (r rotations) staleClients(uses []kubeapi.CredentialUse, k rotation.Key) []string {
 	first := map[string]time.Time{}
 	for _, u := range uses {
 		if at, seen := first[u.Credential]; !seen || u.First.Before(at) {
@@ -240,7 +240,7 @@ func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string
 		switch old := began.Before(k.Since[rotation.Issued]); {
 		case !old && began.After(newest[client]):
 			newest[client] = began
-		case !old || r.ownKubeconfig(u) || age >= lately || u.Pod != "" && age >= podsLately:
+		case !old || r.isControlPlaneAdmin(u) || age >= clientWindow || u.Pod != "" && age >= podWindow:
 		case u.Last.After(lastOld[client]):
 			lastOld[client] = u.Last
 		}
@@ -256,7 +256,7 @@ func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string
 
 // isControlPlaneAdmin reports whether a request used admin.conf on a control plane. The rotation renews that file
 // itself.
-func (r rotations) ownKubeconfig(u kubeapi.CredentialUse) bool {
+func (r rotations) isControlPlaneAdmin(u kubeapi.CredentialUse) bool {
 	return (u.User == "kubernetes-admin" || u.User == "kubernetes-super-admin") &&
 		slices.ContainsFunc(r.cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
 			// If the host is also a load balancer, requests from anywhere have its address as their source.

@@ -46,7 +46,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := recorded{file: planesFile + "endpoint: {kind: keepalived, address: 10.0.0.100}\n" +
-				"timeSync: {mode: chrony}\n"}.wish(t)
+				"timeSync: {mode: chrony}\n"}.input(t)
 			if f := w.Hosts["cp1"]; c.is != nil {
 				c.is(&f)
 				w.Hosts["cp1"] = f
@@ -78,7 +78,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 
 // Without the blocker, the load balancer's unit would be restarted with a binary that does not exist.
 func TestOlderBundleOnAnotherDistribution(t *testing.T) {
-	w := wishOf(t, planesFile+workerFile, func(_ string, f *facts.Host) {
+	w := inputFor(t, planesFile+workerFile, func(_ string, f *facts.Host) {
 		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}
 	})
 	_, findings := Standard(withoutHostImages(everything()))(w)

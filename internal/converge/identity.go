@@ -131,7 +131,7 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 	for _, h := range c.Hosts {
 		i := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
 			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
-			InternalAddresses: h.InternalAddresses, Machine: machines.of(h)}
+			InternalAddresses: h.InternalAddresses, Machine: machines.effectiveID(h)}
 		for _, r := range h.Roles {
 			i.Roles = append(i.Roles, string(r))
 		}
@@ -141,7 +141,7 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		h := gone[name]
 		at := slices.IndexFunc(leavers, func(l facts.Leaver) bool { return l.Name == name })
-		_, leaves := departure(steps, name)
+		_, leaves := removalConditions(steps, name)
 		switch {
 		case at >= 0 && leaves && leavers[at].Host != nil:
 			continue
@@ -176,7 +176,7 @@ func inventorySteps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []f
 	}
 	var gone []plan.Condition
 	for _, l := range leavers {
-		done, _ := departure(others, l.Name)
+		done, _ := removalConditions(others, l.Name)
 		gone = append(gone, done...)
 	}
 	var steps []plan.Step

@@ -39,7 +39,7 @@ hosts:
 }
 
 // hostInCluster returns the facts of a host that belongs to the given cluster.
-func of(name, cluster string) facts.Host {
+func hostInCluster(name, cluster string) facts.Host {
 	f := facts.Host{Identity: facts.Identity{Machine: "machine of " + name, Cluster: cluster}}
 	if cluster != "" {
 		f.Identity.ClusterName = "called " + cluster
@@ -48,7 +48,7 @@ func of(name, cluster string) facts.Host {
 }
 
 func TestIdentify(t *testing.T) {
-	clone := of("w2", "")
+	clone := hostInCluster("w2", "")
 	clone.Identity.Machine = "machine of w1"
 	for _, c := range []struct {
 		name    string
@@ -57,25 +57,25 @@ func TestIdentify(t *testing.T) {
 		problem string // prefix of the first problem
 		blocks  string // the host that it blocks; "" for all
 	}{
-		{name: "a new cluster", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", ""), "c3": of("c3", ""),
-			"w1": of("w1", "")}, id: "fresh"},
-		{name: "an existing cluster", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
-			"c3": of("c3", "x"), "w1": of("w1", "x")}, id: "x"},
-		{name: "a partly created cluster", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "x"),
-			"c3": of("c3", "")}, id: "x"},
-		{name: "one reachable host has the ID", hosts: map[string]facts.Host{"c3": of("c3", "x")}, id: "x"},
+		{name: "a new cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""),
+			"w1": hostInCluster("w1", "")}, id: "fresh"},
+		{name: "an existing cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "x"),
+			"c3": hostInCluster("c3", "x"), "w1": hostInCluster("w1", "x")}, id: "x"},
+		{name: "a partly created cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "x"),
+			"c3": hostInCluster("c3", "")}, id: "x"},
+		{name: "one reachable host has the ID", hosts: map[string]facts.Host{"c3": hostInCluster("c3", "x")}, id: "x"},
 		{name: "no host is reachable",
 			problem: "only 0 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
 		{name: "most are reachable but have no ID",
-			hosts:   map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "")},
+			hosts:   map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "")},
 			problem: "only 2 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
-		{name: "two clusters", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "y"),
-			"c3": of("c3", "x")},
+		{name: "two clusters", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "y"),
+			"c3": hostInCluster("c3", "x")},
 			problem: "the control-plane and etcd hosts belong to different clusters: c1, c3 is of x; c2 is of y"},
-		{name: "a foreign worker", hosts: map[string]facts.Host{"c1": of("c1", "x"), "w1": of("w1", "y"),
-			"w2": of("w2", "x")}, id: "x",
+		{name: "a foreign worker", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", "y"),
+			"w2": hostInCluster("w2", "x")}, id: "x",
 			problem: "w1: it belongs to another cluster, called y (y)", blocks: "w1"},
-		{name: "a clone", hosts: map[string]facts.Host{"c1": of("c1", "x"), "w1": of("w1", ""), "w2": clone}, id: "x",
+		{name: "a clone", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", ""), "w2": clone}, id: "x",
 			problem: "w2: it and w1 have the same /etc/machine-id", blocks: "w2"},
 	} {
 		id, problems := identify(model(t), c.hosts, "fresh")
@@ -120,12 +120,12 @@ func names(i facts.Inventory) (all []string) {
 }
 
 func TestInventory(t *testing.T) {
-	c1, c2 := of("c1", "x"), of("c2", "x")
+	c1, c2 := hostInCluster("c1", "x"), hostInCluster("c2", "x")
 	c1.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c3", Address: "10.9.9.9", Machine: "m3"},
 		{Name: "old1", Address: "10.0.0.9", Port: 2222, User: "admin"}}}
 	c2.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "old1", Machine: "mo1", Address: "10.0.0.9"},
 		{Name: "old2", Machine: "mo2"}}}
-	hosts := map[string]facts.Host{"c1": c1, "c2": c2, "w1": of("w1", "x")}
+	hosts := map[string]facts.Host{"c1": c1, "c2": c2, "w1": hostInCluster("w1", "x")}
 	all, problems := inventory(model(t), hosts, []string{"old2"}, nil, nil)
 	// c3 is unreachable: its machine ID comes from the inventory, and its address from the file. c2 has the more
 	// complete entry for old1.
@@ -149,7 +149,7 @@ func TestInventory(t *testing.T) {
 	}
 	// The inventory is stable, so nothing changes from run to run.
 	again, _ := inventory(model(t), map[string]facts.Host{"c1": {Identity: c1.Identity, Inventory: &all}, "c2": c2,
-		"w1": of("w1", "x")}, []string{"old2"}, nil, nil)
+		"w1": hostInCluster("w1", "x")}, []string{"old2"}, nil, nil)
 	if !slices.Equal(names(again), want) {
 		t.Errorf("the next time: %q", names(again))
 	}
@@ -157,11 +157,11 @@ func TestInventory(t *testing.T) {
 
 // A renamed machine is recognized under its new name, even while it is unreachable.
 func TestRenamedHostHasNotLeft(t *testing.T) {
-	c1 := of("c1", "x")
+	c1 := hostInCluster("c1", "x")
 	c1.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{
 		{Name: "old1", Machine: "machine of w1"}, {Name: "old2", Machine: "machine of w2"},
 		{Name: "w2", Machine: "machine of w2"}, {Name: "unseen"}}}
-	all, problems := inventory(model(t), map[string]facts.Host{"c1": c1, "w1": of("w1", "x")}, nil, nil, nil)
+	all, problems := inventory(model(t), map[string]facts.Host{"c1": c1, "w1": hostInCluster("w1", "x")}, nil, nil, nil)
 	want := []string{"c1/machine of c1", "c2/", "c3/", "unseen/", "w1/machine of w1", "w2/machine of w2"}
 	if !slices.Equal(names(all), want) || len(problems) != 1 ||
 		!strings.Contains(problems[0].Remedy, "reset --forget unseen") {
@@ -200,7 +200,7 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 			if !first {
 				slices.Reverse(steps)
 			}
-			steps, problems := own(m, steps)
+			steps, problems := dropConflictingFiles(m, steps)
 			left := map[string]int{}
 			for _, s := range steps {
 				left[s.Host+" "+s.Name] = len(s.Resources)
@@ -236,19 +236,19 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 	addressesOf := func(c *cluster.Cluster, name string) string {
 		return strings.Join(c.Host(name).InternalAddresses, " ")
 	}
-	c3 := of("c3", "x")
+	c3 := hostInCluster("c3", "x")
 	c3.Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.3"), netip.MustParseAddr("10.9.0.3"),
 		netip.MustParseAddr("2001:db8::3")}
-	hosts := map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"), "c3": c3}
-	whole := complete(m, hosts)
+	hosts := map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "x"), "c3": c3}
+	whole := withInternalAddresses(m, hosts)
 	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
 		t.Errorf("c3 has %s", got)
 	}
 	known, _ := inventory(whole, hosts, nil, nil, nil)
-	c1 := of("c1", "x")
+	c1 := hostInCluster("c1", "x")
 	c1.Inventory = &known
-	unreachable := map[string]facts.Host{"c1": c1, "c2": of("c2", "x")}
-	whole = complete(m, unreachable)
+	unreachable := map[string]facts.Host{"c1": c1, "c2": hostInCluster("c2", "x")}
+	whole = withInternalAddresses(m, unreachable)
 	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
 		t.Errorf("when it is unreachable, c3 has %q", got)
 	}
@@ -262,7 +262,7 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 		t.Errorf("w2 was never reached, but has the address %s", got)
 	}
 	m.Host("c3").Address = "elsewhere.example"
-	if got := addressesOf(complete(m, unreachable), "c3"); got != "" {
+	if got := addressesOf(withInternalAddresses(m, unreachable), "c3"); got != "" {
 		t.Errorf("c3 has moved, but still has the address %s", got)
 	}
 }

@@ -34,7 +34,7 @@ func (e *IncompleteError) Error() string {
 	for _, f := range e.Result.Failed {
 		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, f.Step.Name, f.Err))
 	}
-	lines = append(lines, notBegun(e.Result.Skipped)...)
+	lines = append(lines, describeSkipped(e.Result.Skipped)...)
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}
@@ -46,7 +46,7 @@ func (e *IncompleteError) Error() string {
 }
 
 // describeSkipped returns one line for each reason why steps were skipped.
-func notBegun(all []run.Failure) []string {
+func describeSkipped(all []run.Failure) []string {
 	var reasons []string
 	steps := map[string][]string{}
 	for _, f := range all {

@@ -15,7 +15,7 @@ import (
 )
 
 // JoinInfo holds what a machine needs to join the cluster as a worker with kubeadm.
-type Joining struct {
+type JoinInfo struct {
 	// Command is a shell command line. It contains a token that lets anyone who has it join the cluster.
 	Command string `json:"command"`
 	// Hosts is a line to add to /etc/hosts first, because the endpoint name is not in DNS. It is empty if the name is
@@ -26,11 +26,11 @@ type Joining struct {
 }
 
 // Join creates a bootstrap token and returns the instructions for joining with it. It takes no locks.
-func (s *Session) Join(ctx context.Context, ttl time.Duration) (Joining, error) {
-	var j Joining
-	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
+func (s *Session) Join(ctx context.Context, ttl time.Duration) (JoinInfo, error) {
+	var j JoinInfo
+	err := s.withAPI(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		hosts, _ := s.Facts()
-		pins, err := pki.Pins(s.authority(from.Name))
+		pins, err := pki.Pins(s.clusterCA(from.Name))
 		if err != nil {
 			return fmt.Errorf("reading the CA certificate: %w", err)
 		}
@@ -39,7 +39,7 @@ func (s *Session) Join(ctx context.Context, ttl time.Duration) (Joining, error) 
 			err = checkJoinToken(from.Name, made.Token)
 		}
 		if err == nil {
-			j = joinBy(complete(s.o.Cluster, hosts), from.Name, pins, made)
+			j = joinInstructions(withInternalAddresses(s.o.Cluster, hosts), from.Name, pins, made)
 		}
 		return err
 	})
@@ -58,12 +58,12 @@ func checkJoinToken(host, token string) error {
 // joinInstructions returns the join command in the format of "kubeadm token create --print-join-command". The
 // /etc/hosts line maps the endpoint name to the endpoint's own address if nodes use the endpoint, and to a control
 // plane otherwise.
-func joinBy(c *cluster.Cluster, from string, pins []string, made kubeapi.MadeToken) Joining {
+func joinInstructions(c *cluster.Cluster, from string, pins []string, made kubeapi.MadeToken) JoinInfo {
 	command := "kubeadm join " + c.EndpointAddress() + " --token " + made.Token
 	for _, pin := range pins {
 		command += " --discovery-token-ca-cert-hash " + pin
 	}
-	j := Joining{Command: command, Until: made.Until}
+	j := JoinInfo{Command: command, Until: made.Until}
 	as := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.Worker}}
 	switch addresses := c.EndpointAddresses(as); {
 	case !c.UsesEndpoint(as):

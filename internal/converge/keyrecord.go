@@ -24,7 +24,7 @@ type recordKeeper struct {
 	mu    sync.Mutex
 	state rotation.State  // the state that this round is based on
 	at    []string        // control planes that have that state
-	whole rotation.Record // the record including secrets; valid if its serial matches state
+	full  rotation.Record // the record including secrets; valid if its serial matches state
 	// Applying moves produces next. It is generated only once, because all control planes must get the same keys.
 	moves  []rotation.Move
 	wanted rotation.Wanted
@@ -47,20 +47,20 @@ func keyState(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.S
 }
 
 // observe determines the key state that the current round is based on.
-func (r *recordKeeper) see(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
+func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state, r.at = keyState(c, hosts); r.whole.Serial > r.state.Serial {
-		r.state, r.at = r.whole.State, nil
+	if r.state, r.at = keyState(c, hosts); r.full.Serial > r.state.Serial {
+		r.state, r.at = r.full.State, nil
 	}
 	return r.state
 }
 
 // setRecord sets a locally created record, for a new or restored cluster, that the control planes will receive.
-func (r *recordKeeper) bring(record rotation.Record) {
+func (r *recordKeeper) setRecord(record rotation.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.whole, r.state = record, record.State
+	r.full, r.state = record, record.State
 }
 
 // plan sets the rotation moves for this round.
@@ -79,20 +79,20 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	defer r.mu.Unlock()
 	var failed []error
 	for _, host := range r.at {
-		if r.whole.Serial == r.state.Serial {
+		if r.full.Serial == r.state.Serial {
 			break
 		}
 		files, err := r.fetch(ctx, host)
 		if err == nil {
-			r.whole, err = rotation.Parse(files[rotation.RecordPath])
+			r.full, err = rotation.Parse(files[rotation.RecordPath])
 		}
 		failed = append(failed, err)
 	}
-	if r.whole.Serial != r.state.Serial {
+	if r.full.Serial != r.state.Serial {
 		return rotation.Record{}, errors.Join(fmt.Errorf("no control plane could provide %s", rotation.RecordPath),
 			errors.Join(failed...))
 	}
-	return r.whole, nil
+	return r.full, nil
 }
 
 // content returns the record file that the control planes must have after this round.
@@ -122,26 +122,26 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 // restore reconciles the record with the files in a backup. If the control planes have no record, it uses the backup's.
 func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
 	backup map[string][]byte) error {
-	r.see(c, hosts)
+	r.observe(c, hosts)
 	record, err := r.current(ctx)
 	if err != nil {
 		return err
 	}
-	own, encryption := record.Serial > 0, ""
-	if content := backup[rotation.EncryptionConfig]; !own && content != nil {
+	hasRecord, encryption := record.Serial > 0, ""
+	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
 		encryption = resource.DigestOf(content)
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		encryption = cmp.Or(encryption, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
 	}
-	if !own {
+	if !hasRecord {
 		if record, err = rotation.Parse(backup[rotation.RecordPath]); err != nil {
 			return err
 		}
 	}
-	if record, err = record.Yields(encryption); err == nil && own {
+	if record, err = record.Yields(encryption); err == nil && hasRecord {
 		record, err = record.Restored(backup, time.Now())
 	}
-	r.bring(record)
+	r.setRecord(record)
 	return err
 }

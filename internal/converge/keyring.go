@@ -32,18 +32,18 @@ type keyring struct {
 
 	record *recordKeeper
 
-	mu      sync.Mutex
-	state   rotation.State
-	fresh   map[string][]byte // files of a new cluster, by path; generated once
-	token   string            // bootstrap token for kubelets; generated once
-	saved   map[string][]byte // files of the backup being restored, by path
-	opens   []byte            // file key that decrypts that backup
-	files   map[string][]byte // cached file contents, by path
-	at      map[string][]string
-	digests map[string]string // digests of shared files, by path
-	known   map[string]string // CA certificates, by name
-	planes  map[string]bool   // the set of control planes
-	wanted  map[string]map[resource.ID]resource.Resource
+	mu             sync.Mutex
+	state          rotation.State
+	fresh          map[string][]byte // files of a new cluster, by path; generated once
+	token          string            // bootstrap token for kubelets; generated once
+	backupFiles    map[string][]byte // files of the backup being restored, by path
+	backupFileKey  []byte            // file key that decrypts that backup
+	files          map[string][]byte // cached file contents, by path
+	at             map[string][]string
+	digests        map[string]string // digests of shared files, by path
+	caCertificates map[string]string // CA certificates, by name
+	planes         map[string]bool   // the set of control planes
+	wanted         map[string]map[resource.ID]resource.Resource
 }
 
 // Keys holds the non-secret information about a cluster's keys that components may use.
@@ -70,14 +70,14 @@ func keyPath(authority string) string { return credential.PKIDir + "/" + authori
 
 // observe determines which keys the hosts have. For a new cluster it generates keys in memory, so a plan that is not
 // applied leaves no keys behind.
-func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []plan.Finding) {
+func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []plan.Finding) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.at, k.digests, k.planes = map[string][]string{}, map[string]string{}, map[string]bool{}
 	keys := Keys{Certificates: map[string]string{}, Shared: map[string]string{}}
-	defer func() { k.known = maps.Clone(keys.Certificates) }()
+	defer func() { k.caCertificates = maps.Clone(keys.Certificates) }()
 	var problems []plan.Finding
-	lived, unreachable := false, 0 // whether a cluster exists; number of unreachable control planes
+	exists, unreachable := false, 0 // whether a cluster exists; number of unreachable control planes
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k.planes[h.Name] = true
 		if _, answered := hosts[h.Name]; !answered {
@@ -85,13 +85,13 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		}
 	}
 	for _, f := range hosts {
-		lived = lived || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !besideExternal(c, f)
+		exists = exists || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !etcdBelongsToUser(c, f)
 	}
-	if k.state = k.record.see(c, hosts); k.state.Serial == 0 && !lived && unreachable == 0 && k.saved == nil {
+	if k.state = k.record.observe(c, hosts); k.state.Serial == 0 && !exists && unreachable == 0 && k.backupFiles == nil {
 		problems = k.firstRecord(c)
 	}
-	keys.State, keys.Encrypts = k.state, encrypts(c, hosts, k.state, k.saved)
-	problems = append(problems, k.takeRecorded(hosts, keys)...)
+	keys.State, keys.Encrypts = k.state, encrypts(c, hosts, k.state, k.backupFiles)
+	problems = append(problems, k.fillFromRecord(hosts, keys)...)
 	byContent := func(path string, found func(f facts.Host) string) (string, bool) {
 		all := map[string][]string{}
 		for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -129,7 +129,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 			continue
 		}
 		trusted := coreHostHasCA(c, hosts, name)
-		if content == "" || !trusted && (k.saved[keyPath(name)] != nil || k.fresh[keyPath(name)] != nil) {
+		if content == "" || !trusted && (k.backupFiles[keyPath(name)] != nil || k.fresh[keyPath(name)] != nil) {
 			lacking = append(lacking, certificatePath(name))
 			continue
 		}
@@ -139,14 +139,14 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 				k.at[keyPath(name)] = append(k.at[keyPath(name)], h)
 			}
 		}
-		if len(k.at[keyPath(name)]) == 0 && k.fresh[keyPath(name)] == nil && k.saved[keyPath(name)] == nil {
+		if len(k.at[keyPath(name)]) == 0 && k.fresh[keyPath(name)] == nil && k.backupFiles[keyPath(name)] == nil {
 			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
 				Remedy: "Bring the unreachable control planes back, or restore " + keyPath(name) +
 					" from your own copy"})
 		}
 	}
-	late := false
+	needsBackupKey := false
 	for _, path := range credential.SharedFiles() {
 		if keys.Shared[path] != "" || path == credential.EncryptionConfig && !keys.Encrypts {
 			continue
@@ -155,8 +155,8 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		if !agree {
 			continue
 		}
-		if digest == "" && path == credential.BackupKey && k.saved[path] == nil && (lived || unreachable > 0) {
-			late = true // the cluster may predate the backup feature
+		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil && (exists || unreachable > 0) {
+			needsBackupKey = true // the cluster may predate the backup feature
 			continue
 		}
 		if digest == "" {
@@ -170,9 +170,9 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 			}
 		}
 	}
-	lacking = k.takeSaved(lacking, keys)
+	lacking = k.fillFromBackup(lacking, keys)
 	switch {
-	case len(lacking) == 0 && late && unreachable == 0: // otherwise an unreachable control plane may have the key
+	case len(lacking) == 0 && needsBackupKey && unreachable == 0: // otherwise an unreachable control plane may have the key
 		digest, err := k.makeBackupKey()
 		if err != nil {
 			return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the backup key: " +
@@ -182,8 +182,8 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		return keys, problems
 	case len(lacking) == 0:
 		return keys, problems
-	case lived || unreachable > 0:
-		problems = append(problems, plan.Finding{Blocks: true, Message: missingMessage(lacking, lived, unreachable),
+	case exists || unreachable > 0:
+		problems = append(problems, plan.Finding{Blocks: true, Message: missingMessage(lacking, exists, unreachable),
 			Remedy: missingRemedy(unreachable)})
 		return keys, problems
 	}
@@ -206,15 +206,15 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 
 // fillFromBackup takes the files that no host has from the backup being restored. It returns the paths that the backup
 // lacks too.
-func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
+func (k *keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 	// etcd hosts may have a CA certificate whose key was lost with the control planes
 	for name := range keys.Certificates {
-		if path := keyPath(name); len(k.at[path]) == 0 && k.saved[path] != nil {
-			k.files[path] = k.saved[path]
+		if path := keyPath(name); len(k.at[path]) == 0 && k.backupFiles[path] != nil {
+			k.files[path] = k.backupFiles[path]
 		}
 	}
 	for _, path := range lacking {
-		content := k.saved[path]
+		content := k.backupFiles[path]
 		if content == nil {
 			left = append(left, path)
 			continue
@@ -222,7 +222,7 @@ func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
 		k.files[path] = content
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {
 			keys.Certificates[name] = string(content)
-			k.files[keyPath(name)] = k.saved[keyPath(name)]
+			k.files[keyPath(name)] = k.backupFiles[keyPath(name)]
 			continue
 		}
 		digest := resource.DigestOf(content)
@@ -231,8 +231,8 @@ func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
 	return left
 }
 
-func missingMessage(lacking []string, lived bool, unreachable int) string {
-	if lived {
+func missingMessage(lacking []string, exists bool, unreachable int) string {
+	if exists {
 		return fmt.Sprintf("the cluster already exists, but key material is missing on all reachable control "+
 			"planes: %s",
 			strings.Join(lacking, ", "))
@@ -301,7 +301,7 @@ func (k *keyring) makeBackupKey() (string, error) {
 
 // authorize records the planned resources of each host. They determine which certificates and secrets the host may
 // request.
-func (k *keyring) take(steps []plan.Step) {
+func (k *keyring) authorize(steps []plan.Step) {
 	wanted := map[string]map[resource.ID]resource.Resource{}
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -344,7 +344,7 @@ func (k *keyring) Sign(ctx context.Context, host string, of resource.ID, request
 
 func (k *keyring) authority(ctx context.Context, name string) (pki.KeyPair, error) {
 	k.mu.Lock()
-	certificate, chain := k.known[name], k.state.OfCA(name).LeafChain()
+	certificate, chain := k.caCertificates[name], k.state.OfCA(name).LeafChain()
 	k.mu.Unlock()
 	if certificate == "" {
 		return pki.KeyPair{}, fmt.Errorf("unknown CA %s", name)
@@ -367,7 +367,7 @@ func (k *keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	case credential.BootstrapTokenSecret:
 		return k.joinToken()
 	case etcdmember.BackupKeySecret:
-		return k.opens, nil
+		return k.backupFileKey, nil
 	}
 	k.mu.Lock()
 	plane := k.planes[host]

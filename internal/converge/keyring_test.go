@@ -56,7 +56,7 @@ func (m machines) fetch(_ context.Context, host string) (map[string][]byte, erro
 }
 
 // freshKeys generates the keys of a new cluster.
-func madeFor(t *testing.T, c *cluster.Cluster) map[string][]byte {
+func freshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
 	t.Helper()
 	k := newKeyring(nil)
 	if err := k.makeFresh(c); err != nil {
@@ -66,7 +66,7 @@ func madeFor(t *testing.T, c *cluster.Cluster) map[string][]byte {
 }
 
 // factsWithKeys returns the facts of a host that has the given shared files.
-func having(held map[string][]byte) facts.Host {
+func factsWithKeys(held map[string][]byte) facts.Host {
 	f := facts.Kubernetes{CAs: map[string]facts.CA{}, Shared: map[string]string{}}
 	for _, name := range pki.CAs() {
 		if certificate := held[certificatePath(name)]; certificate != nil {
@@ -97,10 +97,10 @@ func formedHost(f facts.Host) facts.Host {
 
 func TestSee(t *testing.T) {
 	c := ringCluster(t, "")
-	keys, others := madeFor(t, c), madeFor(t, c)
-	all := having(keys)
-	worker := having(map[string][]byte{certificatePath(pki.Kubernetes): keys[certificatePath(pki.Kubernetes)]})
-	foreign := having(map[string][]byte{certificatePath(pki.Kubernetes): others[certificatePath(pki.Kubernetes)]})
+	keys, others := freshKeys(t, c), freshKeys(t, c)
+	all := factsWithKeys(keys)
+	worker := factsWithKeys(map[string][]byte{certificatePath(pki.Kubernetes): keys[certificatePath(pki.Kubernetes)]})
+	foreign := factsWithKeys(map[string][]byte{certificatePath(pki.Kubernetes): others[certificatePath(pki.Kubernetes)]})
 	none := facts.Host{}
 	withData := none
 	withData.Kubernetes.Etcd.Data = true
@@ -126,7 +126,7 @@ func TestSee(t *testing.T) {
 			hosts: map[string]facts.Host{"cp1": none, "cp2": all,
 				"cp3": none}, known: 3, shared: 4},
 		{name: "one has some of them, as when a first run was interrupted",
-			hosts: map[string]facts.Host{"cp1": having(without(keys, credential.EncryptionConfig)), "cp2": none,
+			hosts: map[string]facts.Host{"cp1": factsWithKeys(without(keys, credential.EncryptionConfig)), "cp2": none,
 				"cp3": none},
 			known: 3, shared: 4},
 		{name: "one has them, the others are unreachable",
@@ -137,7 +137,7 @@ func TestSee(t *testing.T) {
 			blocks: "hosts have different files at /etc/kubernetes/pki/ca.crt: cp1, cp2, cp3 and w1 differ from each " +
 				"other"},
 		{name: "control planes have different keys of service accounts", hosts: map[string]facts.Host{
-			"cp1": all, "cp2": having(map[string][]byte{
+			"cp1": all, "cp2": factsWithKeys(map[string][]byte{
 				credential.ServiceAccountKey: others[credential.ServiceAccountKey]}), "cp3": all}, known: 3, shared: 3,
 			blocks: "hosts have different files at /etc/kubernetes/pki/sa.key: cp1, cp3 and cp2 differ from each other"},
 		{name: "missing in a bootstrapped cluster", hosts: map[string]facts.Host{"cp1": formedHost(none), "cp2": none,
@@ -145,28 +145,28 @@ func TestSee(t *testing.T) {
 		{name: "missing although there is data", hosts: map[string]facts.Host{"cp1": none, "cp2": withData,
 			"cp3": none}, blocks: "although the cluster has lived"},
 		{name: "missing encryption configuration",
-			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.EncryptionConfig))),
+			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.EncryptionConfig))),
 				"cp2": none, "cp3": none}, known: 3, shared: 3,
 			blocks: "encryption.yaml, although the cluster has lived"},
 		{name: "a CA key that no host has",
-			hosts: map[string]facts.Host{"cp1": having(without(keys, keyPath(pki.Etcd))),
+			hosts: map[string]facts.Host{"cp1": factsWithKeys(without(keys, keyPath(pki.Etcd))),
 				"cp2": none, "cp3": none}, known: 3, shared: 4,
 			blocks: "the key of the CA etcd/ca is on none"},
 		{name: "a CA key that an unreachable host may have",
-			hosts: map[string]facts.Host{"cp1": having(without(keys, keyPath(pki.Etcd))), "cp2": none}, known: 3,
+			hosts: map[string]facts.Host{"cp1": factsWithKeys(without(keys, keyPath(pki.Etcd))), "cp2": none}, known: 3,
 			shared: 4,
 			warns:  "the key of the CA etcd/ca is on none"},
 		{name: "a cluster that predates backups",
-			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.BackupKey))), "cp2": none,
+			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))), "cp2": none,
 				"cp3": none}, known: 3, shared: 4},
 		{name: "an unreachable control plane may have the backup key",
-			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.BackupKey))), "cp2": none},
+			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))), "cp2": none},
 			known: 3, shared: 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := ringCluster(t, tt.more)
 			k := newKeyring(machines{}.fetch)
-			got, problems := k.see(c, tt.hosts)
+			got, problems := k.observe(c, tt.hosts)
 			if len(got.Certificates) != tt.known || len(got.Shared) != tt.shared {
 				t.Errorf("%d CAs and %d files are known; want %d and %d", len(got.Certificates), len(got.Shared),
 					tt.known, tt.shared)
@@ -196,7 +196,7 @@ func TestSee(t *testing.T) {
 					t.Errorf("problems are %q; want %q", w.are, w.want)
 				}
 			}
-			again, _ := k.see(c, tt.hosts)
+			again, _ := k.observe(c, tt.hosts)
 			if !maps.Equal(got.Certificates, again.Certificates) || !maps.Equal(got.Shared, again.Shared) {
 				t.Error("a second observation returns different keys")
 			}
@@ -208,11 +208,11 @@ func TestSee(t *testing.T) {
 func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	c := ringCluster(t, "")
 	k := newKeyring(machines{}.fetch)
-	keys, problems := k.see(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}})
+	keys, problems := k.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}})
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
-	k.take([]plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "authorities"}, Resources: []resource.Resource{
+	k.authorize([]plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "authorities"}, Resources: []resource.Resource{
 		credential.SharedFile{Path: credential.EncryptionConfig, Secret: credential.EncryptionConfig,
 			Digest: keys.Shared[credential.EncryptionConfig]},
 		credential.CA{Name: pki.Etcd, Certificate: keys.Certificates[pki.Etcd], Key: true},
@@ -230,8 +230,8 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 		t.Error(err)
 	}
 	// Now the first control plane has the keys, and the second needs them.
-	has := having(k.fresh)
-	if again, problems := k.see(c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
+	has := factsWithKeys(k.fresh)
+	if again, problems := k.observe(c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
 		!maps.Equal(again.Shared, keys.Shared) || !maps.Equal(again.Certificates, keys.Certificates) {
 		t.Errorf("the keys changed once a host had them: %v", problems)
 	}
@@ -243,10 +243,10 @@ func ring(t *testing.T, at machines, fetch func(context.Context, string) (map[st
 	c := ringCluster(t, "")
 	hosts := map[string]facts.Host{"w1": {}}
 	for name, held := range at {
-		hosts[name] = having(held)
+		hosts[name] = factsWithKeys(held)
 	}
 	k := newKeyring(fetch)
-	keys, problems := k.see(c, hosts)
+	keys, problems := k.observe(c, hosts)
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
@@ -258,7 +258,7 @@ func ring(t *testing.T, at machines, fetch func(context.Context, string) (map[st
 	shared := func(path string) credential.SharedFile {
 		return credential.SharedFile{Path: path, Secret: path, Digest: keys.Shared[path]}
 	}
-	k.take([]plan.Step{
+	k.authorize([]plan.Step{
 		{StepID: plan.StepID{Host: "cp1", Name: "authorities"}, Resources: []resource.Resource{
 			credential.CA{Name: pki.Kubernetes, Certificate: keys.Certificates[pki.Kubernetes], Key: true},
 			shared(credential.ServiceAccountKey)}},
@@ -294,7 +294,7 @@ func request(t *testing.T) []byte {
 }
 
 func TestSign(t *testing.T) {
-	keys := madeFor(t, ringCluster(t, ""))
+	keys := freshKeys(t, ringCluster(t, ""))
 	at := machines{"cp1": keys, "cp2": keys, "cp3": keys}
 	k := ring(t, at, at.fetch)
 	certificate, err := k.Sign(t.Context(), "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
@@ -345,7 +345,7 @@ func TestSign(t *testing.T) {
 }
 
 func TestSecret(t *testing.T) {
-	keys := madeFor(t, ringCluster(t, ""))
+	keys := freshKeys(t, ringCluster(t, ""))
 	at := machines{"cp1": keys, "cp2": keys, "cp3": keys}
 	k := ring(t, at, at.fetch)
 	account, authority := credential.SharedFile{Path: credential.ServiceAccountKey}.ID(),
@@ -393,7 +393,7 @@ func TestSecret(t *testing.T) {
 
 // A shared file is fetched once, from the first control plane that still has it unchanged.
 func TestFetching(t *testing.T) {
-	keys, others := madeFor(t, ringCluster(t, "")), madeFor(t, ringCluster(t, ""))
+	keys, others := freshKeys(t, ringCluster(t, "")), freshKeys(t, ringCluster(t, ""))
 	account := credential.SharedFile{Path: credential.ServiceAccountKey}.ID()
 	changed := maps.Clone(keys)
 	changed[credential.ServiceAccountKey] = others[credential.ServiceAccountKey]
@@ -446,11 +446,11 @@ func TestFetching(t *testing.T) {
 // A restored cluster takes from the backup the keys that no host has. Keys on hosts take precedence.
 func TestKeysOfABackup(t *testing.T) {
 	c := ringCluster(t, "")
-	keys := madeFor(t, c)
-	worker := having(map[string][]byte{certificatePath(pki.Kubernetes): keys[certificatePath(pki.Kubernetes)]})
+	keys := freshKeys(t, c)
+	worker := factsWithKeys(map[string][]byte{certificatePath(pki.Kubernetes): keys[certificatePath(pki.Kubernetes)]})
 	k := newKeyring(machines{}.fetch)
-	k.saved = keys
-	got, problems := k.see(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": formedHost(worker)})
+	k.backupFiles = keys
+	got, problems := k.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": formedHost(worker)})
 	if len(got.Certificates) != 3 || len(got.Shared) != 4 || len(problems) > 0 || k.fresh != nil {
 		t.Fatalf("%d CAs and %d files are known, new keys generated: %t; %v", len(got.Certificates), len(got.Shared),
 			k.fresh != nil, problems)

@@ -29,14 +29,14 @@ func (k *keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	if err != nil {
 		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " + err.Error()}}
 	}
-	k.record.bring(first)
+	k.record.setRecord(first)
 	k.state = first.State
 	return nil
 }
 
 // fillFromRecord fills in the keys that the record controls. Only the encryption configuration may be edited manually,
 // and only between rotations; the version on the hosts then takes precedence.
-func (k *keyring) takeRecorded(hosts map[string]facts.Host, keys Keys) (problems []plan.Finding) {
+func (k *keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (problems []plan.Finding) {
 	maps.Copy(k.digests, k.state.Files)
 	maps.Copy(keys.Shared, k.state.Files)
 	for name, key := range k.state.Keys {
@@ -75,7 +75,7 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 			!recorded && k.Settings[facts.Encryption] != "" {
 			return true
 		}
-		without = without || k.Formed && component.Serves(hosts[h.Name])
+		without = without || k.Formed && component.HasAPIServer(hosts[h.Name])
 	}
 	if recorded {
 		return keys.Files[path] != ""
@@ -97,7 +97,7 @@ func (k *keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 // configuration of a cluster without encryption.
 func (k *keyring) live(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
-	known, digest := k.known, k.digests[path]
+	known, digest := k.caCertificates, k.digests[path]
 	k.mu.Unlock()
 	for name, certificate := range known {
 		if path == certificatePath(name) {

@@ -29,7 +29,7 @@ func (s *Session) Keys() []KeyStatus {
 }
 
 // addKeyFindings reports unfinished rotations and expiring CAs.
-func (v *seen) ofKeys(f *found) {
+func (v *statusData) addKeyFindings(f *findingList) {
 	state, at := keyState(v.cluster, v.hosts)
 	if len(at) == 0 {
 		return
@@ -43,7 +43,7 @@ func (v *seen) ofKeys(f *found) {
 		r.keys.Certificates[name.CA()] = has.CAs[name.CA()].Certificate
 		switch m, moves := r.next(name); {
 		case !moves || m.Forgets():
-			f.problems(r.atRest(name))
+			f.problems(r.idleKeyFindings(name))
 		case m.Begins():
 			f.warn("", name.Title()+" does not match the cluster file yet", "Run \"kubewright apply\" to rotate it")
 		default:

@@ -30,13 +30,13 @@ const (
 	// everyObject matches the objects that come from manifests.
 	everyObject = "every object except Nodes and Secrets"
 	// anyValue stands for a value that is too long for the table, or that varies.
-	something = "…"
+	anyValue = "…"
 	// whole is the value of a file or object that only one side has.
 	whole = "present"
 )
 
 // differences returns all differences between two clusters, sorted by file or object.
-func differences(kubeadms, ours left) []difference {
+func differences(kubeadms, ours clusterContents) []difference {
 	var all []difference
 	for _, of := range union(kubeadms, ours) {
 		k, inKubeadms := kubeadms[of]
@@ -163,11 +163,11 @@ func asText(value any) string {
 
 // unexplained checks a table against the actual differences between two clusters. It reports differences without a
 // reason in the table, and rows that are not true.
-func unexplained(kubeadms, ours left, table []difference) []string {
+func unexplained(kubeadms, ours clusterContents, table []difference) []string {
 	var wrong []string
 	so := make([]map[string]bool, len(table)) // the files and objects for which each row is true
 	for _, d := range differences(kubeadms, ours) {
-		at := slices.IndexFunc(table, func(row difference) bool { return row.field == d.field && row.isOf(d.of) })
+		at := slices.IndexFunc(table, func(row difference) bool { return row.field == d.field && row.covers(d.of) })
 		if at < 0 {
 			wrong = append(wrong, fmt.Sprintf("%s differs, and the table has no reason for it", d))
 			continue
@@ -189,7 +189,7 @@ func unexplained(kubeadms, ours left, table []difference) []string {
 			continue
 		}
 		for of := range kubeadms {
-			if _, both := ours[of]; both && row.isOf(of) && !so[i][of] {
+			if _, both := ours[of]; both && row.covers(of) && !so[i][of] {
 				wrong = append(wrong, fmt.Sprintf("%s is in the table, but is not true for %s", row, of))
 			}
 		}
@@ -199,7 +199,7 @@ func unexplained(kubeadms, ours left, table []difference) []string {
 }
 
 // covers reports whether a row of the table applies to the named file or object.
-func (d difference) isOf(name string) bool {
+func (d difference) covers(name string) bool {
 	if d.of == everyObject {
 		return !strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "Node ") && !strings.HasPrefix(name, "Secret ")
 	}
@@ -207,7 +207,7 @@ func (d difference) isOf(name string) bool {
 	return d.of == name || err == nil && matches && strings.HasPrefix(name, "/")
 }
 
-func fits(row, is string) bool { return row == is || row == something && is != "" }
+func fits(row, is string) bool { return row == is || row == anyValue && is != "" }
 
 func (d difference) String() string {
 	name := d.of
@@ -225,7 +225,7 @@ func TestUnexplained(t *testing.T) {
 		}
 		return m
 	}
-	kubeadms := left{
+	kubeadms := clusterContents{
 		"/a":     object(`{"command": ["a", "--x=1", "--y"], "same": [1, {"b": 2}], "none": {}}`),
 		"/b":     object(`{"command": ["b", "--x=1"]}`),
 		"Role r": object(`{"metadata": {"name": "r"}, "rules": [{"verbs": ["get", "list"]}, {"verbs": ["watch"]}]}`),
@@ -234,7 +234,7 @@ func TestUnexplained(t *testing.T) {
 		"Secret t": object(`{"type": ""}`),
 		"theirs":   object(`{}`),
 	}
-	ours := left{
+	ours := clusterContents{
 		"/a": object(`{"command": ["a", "--y", "--x=2"], "same": [1, {"b": 2}]}`),
 		"/b": object(`{"command": ["b", "--x=3", "--z"]}`),
 		"Role r": object(
@@ -246,8 +246,8 @@ func TestUnexplained(t *testing.T) {
 	}
 	table := []difference{
 		{"/b", "--z", "", `""`, "why"},
-		{"/?", "--x", "1", something, "why"},
-		{everyObject, "metadata.labels[l.io/k]", "", something, "why"},
+		{"/?", "--x", "1", anyValue, "why"},
+		{everyObject, "metadata.labels[l.io/k]", "", anyValue, "why"},
 		{"Role r", "rules[0].verbs", `["get","list"]`, `["get"]`, "why"},
 		{"Role s", "subjects[u].kind", "User", "Group", "why"},
 		{"Secret t", "type", `""`, "", "why"},

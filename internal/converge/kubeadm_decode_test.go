@@ -131,7 +131,7 @@ func (d decoder) document(content []byte) (map[string]any, error) {
 			fields["mode"] = "iptables" // kube-proxy's default, which kubeadm writes explicitly since 1.37
 		}
 	}
-	return inOneForm(fields).(map[string]any), nil
+	return normalizeDurations(fields).(map[string]any), nil
 }
 
 // credentials replaces the certificates and keys in a kubeconfig with comparable descriptions.
@@ -188,15 +188,15 @@ func withoutZeros(fields map[string]any, booleans bool) {
 }
 
 // normalizeDurations formats all durations the same way: "8760h" becomes "8760h0m0s".
-func inOneForm(value any) any {
+func normalizeDurations(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, inner := range v {
-			v[name] = inOneForm(inner)
+			v[name] = normalizeDurations(inner)
 		}
 	case []any:
 		for i, inner := range v {
-			v[i] = inOneForm(inner)
+			v[i] = normalizeDurations(inner)
 		}
 	case string:
 		if d, err := time.ParseDuration(v); err == nil && v != "0" {

@@ -46,7 +46,7 @@ func deliberate() []difference {
 		{"/etc/kubernetes/pki/backup-etcd-client.crt", "", "", whole, backups},
 		{"/etc/kubernetes/pki/backup-etcd-client.key", "", "", whole, backups},
 
-		{"/etc/kubernetes/manifests/*.yaml", "metadata.annotations[kubewright.dev/manifest]", "", something,
+		{"/etc/kubernetes/manifests/*.yaml", "metadata.annotations[kubewright.dev/manifest]", "", anyValue,
 			"identifies the manifest that a Pod was started from"},
 
 		{etcd, "--initial-cluster", "cp1=https://10.0.0.11:2380",
@@ -65,11 +65,11 @@ func deliberate() []difference {
 
 		{apiServer, "--admission-control-config-file", "", "/etc/kubernetes/kubewright-admission.yaml", admission},
 		{apiServer, "--enable-admission-plugins", "NodeRestriction", "NodeRestriction,EventRateLimit", admission},
-		{apiServer, "spec.volumes[admission]", "", something, admission},
-		{apiServer, "spec.containers[kube-apiserver].volumeMounts[admission]", "", something, admission},
+		{apiServer, "spec.volumes[admission]", "", anyValue, admission},
+		{apiServer, "spec.containers[kube-apiserver].volumeMounts[admission]", "", anyValue, admission},
 		{apiServer, "--goaway-chance", "", "0.001", "rebalances clients across all API servers after a restart"},
 		{apiServer, "--profiling", "", "false", profiling},
-		{apiServer, "--tls-cipher-suites", "", something, ciphers},
+		{apiServer, "--tls-cipher-suites", "", anyValue, ciphers},
 		{apiServer, "--audit-policy-file", "", "/etc/kubernetes/audit-policy.yaml", audit},
 		{apiServer, "--audit-log-path", "", "/var/log/kubernetes/audit/audit.log", audit},
 		{apiServer, "--audit-log-maxage", "", "30", audit},
@@ -104,15 +104,15 @@ func deliberate() []difference {
 			`{"mountPath":"/etc/kubernetes/encryption.yaml","name":"encryption","readOnly":true}`, encryption},
 
 		{scheduler, "--profiling", "", "false", profiling},
-		{scheduler, "--tls-cipher-suites", "", something, ciphers},
+		{scheduler, "--tls-cipher-suites", "", anyValue, ciphers},
 
 		{manager, "--profiling", "", "false", profiling},
-		{manager, "--tls-cipher-suites", "", something, ciphers},
+		{manager, "--tls-cipher-suites", "", anyValue, ciphers},
 		{manager, "--kube-api-qps", "", "100", leads},
 		{manager, "--kube-api-burst", "", "200", leads},
 		{manager, "--node-cidr-mask-size", "", "24", pods},
-		{manager, "spec.containers[kube-controller-manager].volumeMounts[flexvolume-dir]", something, "", flexVolume},
-		{manager, "spec.volumes[flexvolume-dir]", something, "", flexVolume},
+		{manager, "spec.containers[kube-controller-manager].volumeMounts[flexvolume-dir]", anyValue, "", flexVolume},
+		{manager, "spec.volumes[flexvolume-dir]", anyValue, "", flexVolume},
 
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--",
 			"the key is public, like the certificates"},
@@ -120,7 +120,7 @@ func deliberate() []difference {
 		{kubelet, "permissions", "-rw-r--r--", "-rw-------",
 			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
 		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
-		{kubelet, "tlsCipherSuites", "", something, ciphers},
+		{kubelet, "tlsCipherSuites", "", anyValue, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
@@ -133,21 +133,21 @@ func deliberate() []difference {
 
 		{everyObject, "metadata.labels[app.kubernetes.io/managed-by]", "", "kubewright",
 			"together with the next label, identifies objects to prune when they are no longer needed"},
-		{everyObject, "metadata.labels[kubewright.dev/component]", "", something,
+		{everyObject, "metadata.labels[kubewright.dev/component]", "", anyValue,
 			"names the component that the object belongs to"},
 
-		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraArgs", "", something, upgrade},
-		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraVolumes", "", something, upgrade},
-		{kubeadmConfig, "data.ClusterConfiguration.controllerManager.extraArgs", "", something, upgrade},
-		{kubeadmConfig, "data.ClusterConfiguration.scheduler.extraArgs", "", something, upgrade},
-		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", something, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraArgs", "", anyValue, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraVolumes", "", anyValue, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.controllerManager.extraArgs", "", anyValue, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.scheduler.extraArgs", "", anyValue, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", anyValue, upgrade},
 
 		{kubeletObject, "data.kubelet.failSwapOn", "", "false",
 			"the kubelet still starts if swap cannot be turned off"},
-		{kubeletObject, "data.kubelet.tlsCipherSuites", "", something, ciphers},
+		{kubeletObject, "data.kubelet.tlsCipherSuites", "", anyValue, ciphers},
 		{kubeletObject, "data.kubelet.maxPods", "", "110", pods},
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
-		{kubeletObject, hash, something, "", users},
+		{kubeletObject, hash, anyValue, "", users},
 
 		{token, "stringData.expiration", "in 24h", "in 1h", "each run creates its own token"},
 		{token, "stringData.description", "", "The token that kubelets join with while Kubewright applies",
@@ -163,9 +163,9 @@ func deliberate() []difference {
 		{proxy, "data[config.conf].mode", "iptables", "nftables",
 			"Kubernetes recommends nftables on newer kernels and plans to use it in kubeadm later; set " +
 				"kubeProxy.mode for a different mode"},
-		{proxy, hash, something, "", users},
+		{proxy, hash, anyValue, "", users},
 		{"DaemonSet kube-system/kube-proxy", "spec.template.metadata.annotations[kubewright.dev/configuration]", "",
-			something,
+			anyValue,
 			"restarts the Pods when their configuration changes, which they do not detect themselves"},
 		{"DaemonSet kube-system/kube-proxy", "spec.minReadySeconds", "", "12",
 			"a crashing Pod is restarted after 10 seconds and would count as ready each time, so a bad setting " +
@@ -176,7 +176,7 @@ func deliberate() []difference {
 		{coredns, "spec.template.spec.containers[coredns].readinessProbe.periodSeconds", "", "2", ready},
 		{coredns, "spec.template.spec.containers[coredns].readinessProbe.failureThreshold", "", "5",
 			"the probe runs five times as often, so more failures are tolerated"},
-		{coredns, "spec.template.spec.topologySpreadConstraints", "", something,
+		{coredns, "spec.template.spec.topologySpreadConstraints", "", anyValue,
 			"with only preferred anti-affinity, all Pods of a new cluster land on the first ready node and stay there"},
 		{"PodDisruptionBudget kube-system/coredns", "", "", whole, budget},
 

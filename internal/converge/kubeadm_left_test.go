@@ -31,7 +31,7 @@ import (
 
 // clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path
 // ("/etc/kubernetes/admin.conf"), and the API objects by name ("ConfigMap kube-system/coredns").
-type left map[string]any
+type clusterContents map[string]any
 
 // kubeadmDirs lists the directories that kubeadm writes to.
 var kubeadmDirs = []string{"/etc/kubernetes", "/var/lib/kubelet"}
@@ -57,7 +57,7 @@ func releases() []release {
 }
 
 // leftByKubeadm returns the output of kubeadm, as recorded by testdata/kubeadm.sh.
-func leftByKubeadm(t *testing.T, r release) left {
+func leftByKubeadm(t *testing.T, r release) clusterContents {
 	t.Helper()
 	dir := "testdata/kubeadm-" + r.minor + "/"
 	read := func(name string) []byte {
@@ -68,7 +68,7 @@ func leftByKubeadm(t *testing.T, r release) left {
 		}
 		return b
 	}
-	l := left{}
+	l := clusterContents{}
 	d := decoder{authority: "CA"}
 	for line := range strings.Lines(string(read("modes"))) {
 		mode, file, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -89,12 +89,12 @@ func leftByKubeadm(t *testing.T, r release) left {
 		}
 		l.addObject(t, d, object)
 	}
-	l.addObject(t, d, requested(t, read("cluster-admins.dump")))
+	l.addObject(t, d, bindingFromDump(t, read("cluster-admins.dump")))
 	return l
 }
 
 // addFile adds a file of cp1.
-func (l left) addFile(t *testing.T, d decoder, file string, mode fs.FileMode, content []byte) {
+func (l clusterContents) addFile(t *testing.T, d decoder, file string, mode fs.FileMode, content []byte) {
 	t.Helper()
 	fields, err := d.file(file, content)
 	if err != nil {
@@ -105,7 +105,7 @@ func (l left) addFile(t *testing.T, d decoder, file string, mode fs.FileMode, co
 }
 
 // addDirectory adds files recursively. The target of a symlink is recorded under the link's path.
-func (l left) addDirectory(t *testing.T, d decoder, from resource.Files, dir string) {
+func (l clusterContents) addDirectory(t *testing.T, d decoder, from resource.Files, dir string) {
 	t.Helper()
 	names, err := from.List(dir)
 	if err != nil {
@@ -142,7 +142,7 @@ func (l left) addDirectory(t *testing.T, d decoder, from resource.Files, dir str
 }
 
 // addObject adds an API object.
-func (l left) addObject(t *testing.T, d decoder, object map[string]any) {
+func (l clusterContents) addObject(t *testing.T, d decoder, object map[string]any) {
 	t.Helper()
 	fields, err := d.object(object)
 	name := kube.RefOf(&unstructured.Unstructured{Object: object}).String()
@@ -154,7 +154,7 @@ func (l left) addObject(t *testing.T, d decoder, object map[string]any) {
 
 // bindingFromDump decodes the ClusterRoleBinding in a request that client-go logged: protobuf bytes in the format of
 // hexdump -C.
-func requested(t *testing.T, dump []byte) map[string]any {
+func bindingFromDump(t *testing.T, dump []byte) map[string]any {
 	t.Helper()
 	var b []byte
 	lines := bufio.NewScanner(bytes.NewReader(dump))
@@ -185,7 +185,7 @@ func requested(t *testing.T, dump []byte) map[string]any {
 
 // leftByKubewright applies the steps of the same cluster to an in-memory machine and API, and returns the result. It
 // includes only files in kubeadm's directories.
-func leftByKubewright(t *testing.T, of release) left {
+func leftByKubewright(t *testing.T, of release) clusterContents {
 	t.Helper()
 	const host = "cp1"
 	steps, keys := newCluster(t, of)
@@ -198,15 +198,15 @@ func leftByKubewright(t *testing.T, of release) left {
 	}
 	machine.Blob = contentsOf(steps)
 	served := newServed(t)
-	l := left{}
-	d := decoder{authority: base64.StdEncoding.EncodeToString([]byte(keys.known[pki.Kubernetes]))}
+	l := clusterContents{}
+	d := decoder{authority: base64.StdEncoding.EncodeToString([]byte(keys.caCertificates[pki.Kubernetes]))}
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			env := machine
 			switch _, ofAPI := r.(resource.OfCluster); {
 			case ofAPI:
-				r, env = served.toThis(t, r), served.env
-			case s.Host != host || !liesWithKubeadms(r):
+				r, env = served.retarget(t, r), served.env
+			case s.Host != host || !inKubeadmDirs(r):
 				continue
 			}
 			if r == nil {
@@ -236,7 +236,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	c := ringCluster(t, "")
 	keys := newKeyring(machines{}.fetch)
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
-	w.Keys = func() (Keys, []plan.Finding) { return keys.see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return keys.observe(c, w.Hosts) }
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := debian(h)
@@ -255,7 +255,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
-	keys.take(steps)
+	keys.authorize(steps)
 	keys.token = "abcdef.0123456789abcdef" // as in kubeadm.yaml
 	return steps, keys
 }
@@ -276,7 +276,7 @@ func contentsOf(steps []plan.Step) func(context.Context, string) (io.ReadCloser,
 }
 
 // inKubeadmDirs reports whether a resource is a file in one of kubeadm's directories.
-func liesWithKubeadms(r resource.Resource) bool {
+func inKubeadmDirs(r resource.Resource) bool {
 	switch r := r.(type) {
 	case files.File:
 		return strings.HasPrefix(r.Path, kubeadmDirs[0]+"/") || strings.HasPrefix(r.Path, kubeadmDirs[1]+"/")

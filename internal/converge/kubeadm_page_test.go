@@ -99,7 +99,7 @@ func code(value string) string {
 	switch value {
 	case "":
 		return "–"
-	case something:
+	case anyValue:
 		return value
 	}
 	return "`" + strings.ReplaceAll(value, "|", `\|`) + "`"

@@ -42,7 +42,7 @@ func newServed(t *testing.T) *served {
 }
 
 // retarget points an API resource at the in-memory API. It returns nil for a resource that is not compared.
-func (s *served) toThis(t *testing.T, r resource.Resource) resource.Resource {
+func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 	t.Helper()
 	at := func(a kubeapi.API) kubeapi.API {
 		return kubeapi.API{Kubeconfig: a.Kubeconfig, Servers: []string{s.api.Address}}

@@ -14,7 +14,7 @@ import (
 
 // hostsToRemove returns the hosts that must be removed from the cluster because they are no longer in the cluster file,
 // by name. It omits hosts that were already removed but not reset.
-func toLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
+func hostsToRemove(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	left := notInFile(c, hosts, forget)
 	maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Left })
 	return left
@@ -23,7 +23,7 @@ func toLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) m
 // notInFile returns the hosts that are in the inventory but not in the cluster file, by name. It omits the hosts in
 // forget, and machines that are in the file under another name.
 func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
-	known, staying := remembers(hosts), machinesInFile(c, hosts)
+	known, staying := mergedInventory(hosts), machinesInFile(c, hosts)
 	for _, h := range c.Hosts {
 		delete(known, h.Name)
 	}
@@ -35,7 +35,7 @@ func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 
 // mergedInventory merges the inventories of the hosts, by host name. Session.Facts has already removed the untrusted
 // inventories.
-func remembers(hosts map[string]facts.Host) map[string]facts.InventoryHost {
+func mergedInventory(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	known := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if hosts[name].Inventory == nil {
@@ -51,16 +51,16 @@ func remembers(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 }
 
 // hostFromInventory returns the connection settings of a host in the inventory.
-func hostOf(h facts.InventoryHost) v1alpha1.Host {
+func hostFromInventory(h facts.InventoryHost) v1alpha1.Host {
 	return v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{Port: h.Port, User: h.User,
 		Bastion: h.Bastion, Key: h.Key}}
 }
 
 // connectDeparting connects to the hosts that were removed from the cluster file, and disconnects from those that have
 // since been removed from the cluster.
-func (s *Session) meet(ctx context.Context) error {
-	hosts, _ := s.here()
-	left := toLeave(s.o.Cluster, hosts, s.o.Forget)
+func (s *Session) connectDeparting(ctx context.Context) error {
+	hosts, _ := s.fileHosts()
+	left := hostsToRemove(s.o.Cluster, hosts, s.o.Forget)
 	for _, was := range s.renamed {
 		// A machine has only one name at a time, even if the inventories record several.
 		maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Machine == was.Machine })
@@ -78,7 +78,7 @@ func (s *Session) meet(ctx context.Context) error {
 	fresh := map[string]bool{}
 	for name, h := range left {
 		if s.fleet.members[name] == nil {
-			s.fleet.members[name], fresh[name] = newMember(hostOf(h)), true
+			s.fleet.members[name], fresh[name] = newMember(hostFromInventory(h)), true
 		}
 	}
 	s.left = left
@@ -86,17 +86,17 @@ func (s *Session) meet(ctx context.Context) error {
 		return nil
 	}
 	return s.fleet.each(ctx, func(m *member) {
-		if !fresh[m.host.Name] || m.hold(ctx) != nil {
+		if !fresh[m.host.Name] || m.acquire(ctx) != nil {
 			return
 		}
-		defer m.letGo()
+		defer m.release()
 		_ = s.fleet.ensure(ctx, m) // the error is stored in the member
 	})
 }
 
 // fileHosts returns the facts of the reachable hosts in the cluster file, and the reason why each of the others is
 // unreachable.
-func (s *Session) here() (hosts map[string]facts.Host, missing map[string]string) {
+func (s *Session) fileHosts() (hosts map[string]facts.Host, missing map[string]string) {
 	hosts, missing = s.Facts()
 	of := func(name string) bool { return s.o.Cluster.Host(name) == nil }
 	maps.DeleteFunc(hosts, func(name string, _ facts.Host) bool { return of(name) })
@@ -139,7 +139,7 @@ func (s *Session) leavers(id string) []facts.Leaver {
 
 // removalConditions returns a condition for every step that removes the host. All must hold before the host is recorded
 // as removed. known is false if no step removes the host.
-func departure(steps []plan.Step, host string) (done []plan.Condition, known bool) {
+func removalConditions(steps []plan.Step, host string) (done []plan.Condition, known bool) {
 	for _, s := range steps {
 		if s.Leaves == host {
 			done, known = append(done, plan.After(s.StepID)), true

@@ -19,7 +19,7 @@ import (
 )
 
 // LogRequest selects the log of a component on a host.
-type LogOf struct {
+type LogRequest struct {
 	Host string
 	// Component is "kubelet", "containerd", "endpoint" (the load balancer in front of the API), "time", "kernel", a
 	// systemd unit with its suffix ("sshd.service"), or a container name such as "etcd", "kube-apiserver" or "coredns".
@@ -33,7 +33,7 @@ type LogOf struct {
 }
 
 // componentUnits maps the components that run as systemd units to their unit names.
-func unitsOf(c *cluster.Cluster) map[string]string {
+func componentUnits(c *cluster.Cluster) map[string]string {
 	units := map[string]string{"kubelet": kubeletUnit, "endpoint": loadbalancer.Unit, "time": timesync.Unit}
 	for _, h := range c.Hosts {
 		for _, unit := range facts.RuntimeNamed(c.RuntimeOf(h).Name).Units() {
@@ -56,28 +56,28 @@ func unitsOf(c *cluster.Cluster) map[string]string {
 const packagedChrony = "chrony.service"
 
 // Log reads the log of a component. It needs only the host's agent, not an API server or a kubelet.
-func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error) {
-	name := of.Component
-	if unit, ok := unitsOf(s.o.Cluster)[name]; ok {
+func (s *Session) Log(ctx context.Context, req LogRequest) (container.LogFound, error) {
+	name := req.Component
+	if unit, ok := componentUnits(s.o.Cluster)[name]; ok {
 		name = unit
 	}
-	client, err := s.fleet.followed(ctx, of.Host)
+	client, err := s.fleet.reconnected(ctx, req.Host)
 	if err != nil {
 		return container.LogFound{}, err
 	}
-	report := container.LogReport{Name: name, Lines: of.Lines,
-		Previous: of.Previous, After: of.After}
+	report := container.LogReport{Name: name, Lines: req.Lines,
+		Previous: req.Previous, After: req.After}
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return container.LogFound{}, err
 	}
 	var l container.LogFound
 	if why := found.Get(report.ID(), &l); why != "" {
-		if of.Component == "time" {
-			of.Component = packagedChrony
-			return s.Log(ctx, of)
+		if req.Component == "time" {
+			req.Component = packagedChrony
+			return s.Log(ctx, req)
 		}
-		return l, fmt.Errorf("%s: %s", of.Host, why)
+		return l, fmt.Errorf("%s: %s", req.Host, why)
 	}
 	return l, nil
 }
@@ -92,7 +92,7 @@ func (s *Session) Logs(ctx context.Context, host string) ([]container.NamedLog, 
 		return nil, err
 	}
 	report := container.LogsReport{Lines: logLines}
-	report.Units = append(slices.Sorted(maps.Values(unitsOf(s.o.Cluster))), packagedChrony)
+	report.Units = append(slices.Sorted(maps.Values(componentUnits(s.o.Cluster))), packagedChrony)
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ type machineIDs struct {
 }
 
 func newMachineIDs(c *cluster.Cluster, hosts map[string]facts.Host) machineIDs {
-	m := machineIDs{cluster: c, hosts: hosts, known: remembers(hosts), owners: map[string][]string{}}
+	m := machineIDs{cluster: c, hosts: hosts, known: mergedInventory(hosts), owners: map[string][]string{}}
 	for name, h := range m.known {
 		if h.Machine != "" {
 			m.owners[h.Machine] = append(m.owners[h.Machine], name)
@@ -35,7 +35,7 @@ func newMachineIDs(c *cluster.Cluster, hosts map[string]facts.Host) machineIDs {
 
 // effectiveID returns the machine ID of a host in the cluster file. It is the reported ID, or the one in the inventory
 // if the host is unreachable, reports none, or reports a disputed ID.
-func (m machineIDs) of(h v1alpha1.Host) string {
+func (m machineIDs) effectiveID(h v1alpha1.Host) string {
 	reported := m.hosts[h.Name].Identity.Machine
 	if _, disputed := m.disputed(h); reported == "" || disputed {
 		return m.known[h.Name].Machine
@@ -48,7 +48,7 @@ func (m machineIDs) of(h v1alpha1.Host) string {
 func (m machineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disputed bool) {
 	machine := m.hosts[h.Name].Identity.Machine
 	own := m.known[h.Name]
-	if own.Machine == machine || len(m.owners[machine]) == 0 || m.cluster.Carries(h) {
+	if own.Machine == machine || len(m.owners[machine]) == 0 || m.cluster.RunsStaticPods(h) {
 		return owner, false
 	}
 	for _, name := range m.owners[machine] {
@@ -85,7 +85,7 @@ func (m machineIDs) conflicts(forget []string) []plan.Finding {
 func machinesInFile(c *cluster.Cluster, hosts map[string]facts.Host) map[string]string {
 	ids, names := newMachineIDs(c, hosts), map[string]string{}
 	for _, h := range c.Hosts {
-		if machine := ids.of(h); machine != "" {
+		if machine := ids.effectiveID(h); machine != "" {
 			names[machine] = h.Name
 		}
 	}

@@ -12,12 +12,12 @@ import (
 )
 
 // removalCount counts the hosts being removed, and the total.
-type share struct{ leave, of int }
+type removalCount struct{ removed, total int }
 
-func (s *share) count(leaves bool) {
-	s.of++
+func (s *removalCount) count(leaves bool) {
+	s.total++
 	if leaves {
-		s.leave++
+		s.removed++
 	}
 }
 
@@ -33,15 +33,15 @@ func (s *share) count(leaves bool) {
 //
 // The guard can be overridden because the removal itself is safe to complete: hosts are removed one at a time in the
 // usual order, and other guards, which cannot be overridden, reject anything that would cost etcd its quorum.
-func manyLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
+func guardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) []plan.Finding {
-	known := remembers(hosts)
+	known := mergedInventory(hosts)
 	maps.DeleteFunc(known, func(name string, h facts.InventoryHost) bool {
 		return h.Left || slices.Contains(forget, name)
 	})
 	leaves, unreachable := map[string]bool{}, 0
 	for _, l := range leavers {
-		_, does := departure(steps, l.Name)
+		_, does := removalConditions(steps, l.Name)
 		switch {
 		case !does:
 		case l.Host == nil:
@@ -51,7 +51,7 @@ func manyLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 			leaves[l.Name] = true
 		}
 	}
-	var all, planes, workers share
+	var all, planes, workers removalCount
 	for name, h := range known {
 		all.count(leaves[name])
 		if slices.Contains(h.Roles, string(v1alpha1.ControlPlane)) {
@@ -61,20 +61,20 @@ func manyLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 			workers.count(leaves[name])
 		}
 	}
-	mostPlanes := planes.leave >= 2 && 2*planes.leave > planes.of
-	if !mostPlanes && !(workers.leave >= 2 && workers.leave == workers.of) &&
-		!(all.leave >= 3 && 2*all.leave >= all.of) {
+	mostPlanes := planes.removed >= 2 && 2*planes.removed > planes.total
+	if !mostPlanes && !(workers.removed >= 2 && workers.removed == workers.total) &&
+		!(all.removed >= 3 && 2*all.removed >= all.total) {
 		return nil
 	}
 	p := plan.Finding{Blocks: true,
 		Message: fmt.Sprintf(
 			"this cluster file removes %d of %d hosts from the cluster (%d of %d control planes, %d of %d workers",
-			all.leave, all.of, planes.leave, planes.of, workers.leave, workers.of),
+			all.removed, all.total, planes.removed, planes.total, workers.removed, workers.total),
 		Remedy: "Add the hosts that should stay back to the file, or remove fewer hosts at a time; \"kubewright " +
 			"recover-config --from HOST\" retrieves the last applied file",
 		Loss: fmt.Sprintf(
 			"the cluster's data on these hosts is deleted, and their Pods must fit on the remaining %d",
-			all.of-all.leave)}
+			all.total-all.removed)}
 	if unreachable > 0 {
 		p.Message += fmt.Sprintf("; not counting %d unreachable", unreachable)
 	}

@@ -95,7 +95,7 @@ func TestManyLeave(t *testing.T) {
 			model, forget := &cluster.Cluster{Cluster: spec}, strings.Fields(c.forget)
 			var leavers []facts.Leaver
 			var steps []plan.Step
-			for name, h := range toLeave(model, hosts, forget) {
+			for name, h := range hostsToRemove(model, hosts, forget) {
 				l := facts.Leaver{InventoryHost: h, Unreachable: "no route to host"}
 				if !slices.Contains(strings.Fields(c.dead), name) {
 					l.Host, l.Unreachable = &facts.Host{}, ""
@@ -103,7 +103,7 @@ func TestManyLeave(t *testing.T) {
 				leavers = append(leavers, l)
 				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name}, Leaves: name})
 			}
-			problems := manyLeave(model, hosts, forget, leavers, steps)
+			problems := guardMassRemoval(model, hosts, forget, leavers, steps)
 			if c.message == "" {
 				if len(problems) > 0 {
 					t.Errorf("unexpected problems: %v", problems)
@@ -116,7 +116,7 @@ func TestManyLeave(t *testing.T) {
 				t.Errorf("got %+v", problems)
 			}
 			// Hosts that no step removes do not count.
-			if problems := manyLeave(model, hosts, forget, leavers, nil); len(problems) > 0 {
+			if problems := guardMassRemoval(model, hosts, forget, leavers, nil); len(problems) > 0 {
 				t.Errorf("unexpected problems without steps: %v", problems)
 			}
 		})

@@ -28,12 +28,12 @@ func (e *UnknownNodeError) Error() string { return "the cluster has no node " + 
 
 // withAPI calls do on the first control plane whose API server is ready. If the connection to that host is lost, it
 // tries the next one.
-func (s *Session) asking(ctx context.Context, do func(client *agent.Client, from v1alpha1.Host,
+func (s *Session) withAPI(ctx context.Context, do func(client *agent.Client, from v1alpha1.Host,
 	api kubeapi.API) error) error {
 	hosts, missing := s.Facts()
-	c := complete(s.o.Cluster, hosts)
+	c := withInternalAddresses(s.o.Cluster, hosts)
 	var failed []error
-	for _, h := range answering(c, hosts) {
+	for _, h := range readyControlPlanes(c, hosts) {
 		client, err := s.fleet.connected(ctx, h.Name)
 		if err == nil {
 			err = do(client, h, kubeapi.API{Servers: c.APIServers(h.Name)})
@@ -49,13 +49,13 @@ func (s *Session) asking(ctx context.Context, do func(client *agent.Client, from
 	if len(failed) > 0 {
 		return errors.Join(failed...)
 	}
-	return &kube.UnreachableError{Reasons: unready(c, hosts, missing)}
+	return &kube.UnreachableError{Reasons: notReadyReasons(c, hosts, missing)}
 }
 
 // Nodes returns the Node objects, sorted by name. It takes no locks.
 func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
 	var nodes []kubeapi.NodeFound
-	err := s.asking(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+	err := s.withAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
 		report := kubeapi.NodesReport{API: api}
 		found, err := client.Look(ctx, []resource.Report{report})
 		if err != nil {
@@ -72,7 +72,7 @@ func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
 // Drain cordons a node on the user's behalf and evicts its Pods, waiting at most timeout. It takes the locks. ask is
 // called first with a plan that shows what will happen to the Pods.
 func (s *Session) Drain(ctx context.Context, node string, timeout time.Duration, ask func(*plan.Plan) error) error {
-	return s.ended(ctx, s.onNode(ctx, node, "drain "+node, func(api kubeapi.API) []resource.Resource {
+	return s.finalError(ctx, s.onNode(ctx, node, "drain "+node, func(api kubeapi.API) []resource.Resource {
 		// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 		return []resource.Resource{kubeapi.Cordon{API: api, Node: node, Cordoned: true},
 			kubeapi.Drain{API: api, Node: node, Timeout: timeout}}
@@ -86,7 +86,7 @@ func (s *Session) Cordon(ctx context.Context, node string, cordoned bool, ask fu
 	if !cordoned {
 		name = "uncordon "
 	}
-	return s.ended(ctx, s.onNode(ctx, node, name+node, func(api kubeapi.API) []resource.Resource {
+	return s.finalError(ctx, s.onNode(ctx, node, name+node, func(api kubeapi.API) []resource.Resource {
 		return []resource.Resource{kubeapi.Cordon{API: api, Node: node, Cordoned: cordoned}}
 	}, ask))
 }
@@ -105,11 +105,11 @@ func (s *Session) onNode(ctx context.Context, node, name string, resources func(
 		}
 		return unknown
 	}
-	if err := s.lockAndLook(ctx); err != nil {
+	if err := s.lockAndGather(ctx); err != nil {
 		return err
 	}
 	var p *plan.Plan
-	if err := s.asking(ctx, func(_ *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
+	if err := s.withAPI(ctx, func(_ *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		p, err = s.planSteps(ctx, []plan.Step{{StepID: plan.StepID{Host: from.Name, Name: name},
 			Resources: resources(api)}})
 		return err
@@ -126,7 +126,7 @@ func (s *Session) onNode(ctx context.Context, node, name string, resources func(
 func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan struct{}) error {
 	s.fleet.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps)})
 	o := s.o.Run
-	o.Host, o.Events, o.Interrupt = s.fleet.work, s.o.Events, interrupt
+	o.Host, o.Events, o.Interrupt = s.fleet.lockedHost, s.o.Events, interrupt
 	result, err := run.Run(context.WithoutCancel(ctx), p, o)
 	switch {
 	case err != nil:
@@ -144,7 +144,7 @@ func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan st
 
 // planSteps plans a subset of the steps of their hosts. It does not remove anything else that it finds on those hosts.
 func (s *Session) planSteps(ctx context.Context, steps []plan.Step) (*plan.Plan, error) {
-	s.blobs.take(steps)
+	s.blobs.addSteps(steps)
 	in := plan.Input{Steps: steps, Found: map[string]plan.Difference{}}
 	byHost := map[string][]plan.Step{}
 	for _, step := range steps {

@@ -32,12 +32,12 @@ import (
 
 // singleHost is a cluster of one control plane, c1, with an in-memory machine and API. The API has Nodes for c1 and for
 // w1, which is not in the cluster file.
-type alone struct {
+type singleHost struct {
 	api     *kubefake.API
 	machine *fake.Machine
 	*converge.Session
 	authority string
-	tell      func(event.Event) // may be nil
+	onEvent   func(event.Event) // may be nil
 
 	mu     sync.Mutex
 	events []event.Event
@@ -46,7 +46,7 @@ type alone struct {
 }
 
 // TryLock implements the machine's lock.
-func (c *alone) TryLock(agent.Holder) (func(), *agent.Holder, error) {
+func (c *singleHost) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.locked = true
@@ -57,9 +57,9 @@ func (c *alone) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	}, nil, nil
 }
 
-func newAlone(t *testing.T) *alone {
+func newSingleHost(t *testing.T) *singleHost {
 	t.Helper()
-	c := &alone{api: kubefake.New(), machine: fake.New("c1", nil)}
+	c := &singleHost{api: kubefake.New(), machine: fake.New("c1", nil)}
 	t.Cleanup(c.api.Close)
 	ca, err := pki.NewCA("kubernetes", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {
@@ -96,8 +96,8 @@ func newAlone(t *testing.T) *alone {
 	c.Session, err = converge.Open(t.Context(), converge.Options{
 		Cluster: model, Holder: agent.Holder{Run: "run 1"},
 		Events: func(v event.Event) {
-			if c.tell != nil {
-				c.tell(v)
+			if c.onEvent != nil {
+				c.onEvent(v)
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -122,7 +122,7 @@ func newAlone(t *testing.T) *alone {
 	return c
 }
 
-func (c *alone) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
+func (c *singleHost) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return facts.Host{
@@ -135,12 +135,12 @@ func (c *alone) facts(_ context.Context, env *resource.Env) (facts.Host, error) 
 	}, nil
 }
 
-func (c *alone) node(name string) *unstructured.Unstructured {
+func (c *singleHost) node(name string) *unstructured.Unstructured {
 	return c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Node", Name: name})
 }
 
 // eventTexts returns the text of the recorded events of one kind.
-func (c *alone) said(kind event.Kind) []string {
+func (c *singleHost) eventTexts(kind event.Kind) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var all []string
@@ -156,9 +156,9 @@ func agree(*plan.Plan) error { return nil }
 
 // If an API server is still starting at the end of a run, apply waits for it and then queries it for Pods.
 func TestApplyAwaitsTheAPI(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	c.starts = true
-	c.tell = func(v event.Event) {
+	c.onEvent = func(v event.Event) {
 		if v.Kind == event.Note {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -169,7 +169,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{"waiting for the Pod network: no API server is ready"}
-	if got := c.said(event.Note); !slices.Equal(got, want) {
+	if got := c.eventTexts(event.Note); !slices.Equal(got, want) {
 		t.Errorf("got notes %q", got)
 	}
 	pods := func(r string) bool { return strings.Contains(r, "/pods") }
@@ -179,7 +179,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 }
 
 func TestDrainANode(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	// A drain must leave everything else on the machine alone.
 	if err := c.Apply(t.Context(), agree); err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func TestDrainANode(t *testing.T) {
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); !cordoned {
 		t.Error("the node is not cordoned")
 	}
-	if got := c.said(event.StepDone); len(got) == 0 || got[len(got)-1] != "c1 drain w1" {
+	if got := c.eventTexts(event.StepDone); len(got) == 0 || got[len(got)-1] != "c1 drain w1" {
 		t.Errorf("got StepDone events %q", got)
 	}
 	for name, state := range before {
@@ -240,7 +240,7 @@ func TestDrainANode(t *testing.T) {
 }
 
 func TestDrainThatFails(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	c.api.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a}, spec: {nodeName: w1, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
@@ -265,13 +265,13 @@ func TestDrainThatFails(t *testing.T) {
 
 // An interrupted drain does not wait for Pods.
 func TestDrainThatIsInterrupted(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	c.api.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a}, spec: {nodeName: w1, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	c.tell = func(v event.Event) {
+	c.onEvent = func(v event.Event) {
 		if v.Kind == event.ResourceProgress {
 			interrupt()
 		}
@@ -282,7 +282,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 }
 
 func TestNodes(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	nodes, err := c.Nodes(t.Context())
 	if err != nil || len(nodes) != 2 || nodes[0].Name != "c1" || !nodes[1].Ready || c.locked {
 		t.Errorf("%+v, %v, locked: %t", nodes, err, c.locked)
@@ -295,7 +295,7 @@ func TestNodes(t *testing.T) {
 }
 
 func TestJoin(t *testing.T) {
-	c := newAlone(t)
+	c := newSingleHost(t)
 	j, err := c.Join(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)

@@ -102,7 +102,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 		}
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	steps, problems := Standard(everything())(w)
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
@@ -114,7 +114,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 func TestOneMoreComponent(t *testing.T) {
 	active := systemd.UnitActive{Name: "agent.service"}
 	probes := func(*cluster.Cluster, v1alpha1.Host) []resource.Probe { return []resource.Probe{active} }
-	w := topologies(t)["3 control planes, 2 workers"].wish(t)
+	w := topologies(t)["3 control planes, 2 workers"].input(t)
 	all := append(w.contents(), component.Component{
 		Packages: component.OnNodes("agent-tools"),
 		Images:   component.OnNodes("agent"),

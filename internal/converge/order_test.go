@@ -159,9 +159,9 @@ type recorded struct {
 	leaving []facts.Leaver
 }
 
-func (r recorded) wish(t *testing.T) Input {
+func (r recorded) input(t *testing.T) Input {
 	t.Helper()
-	w := wishOf(t, r.file, func(name string, f *facts.Host) {
+	w := inputFor(t, r.file, func(name string, f *facts.Host) {
 		f.Kubernetes = r.is[name]
 		f.Docker.Bundled = f.Kubernetes.Runtime != ""
 		f.Ways.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
@@ -188,7 +188,7 @@ func topologies(t *testing.T) map[string]recorded {
 	// running returns the hosts of a running cluster. members gives the addresses of the etcd members.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
 		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
-		with(is, members)
+		withEtcdMembers(is, members)
 		return is
 	}
 	beside := map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"}
@@ -263,10 +263,10 @@ func topologies(t *testing.T) map[string]recorded {
 			"- {name: lb1, address: 10.0.0.41, roles: [loadbalancer]}\n" +
 			"- {name: lb2, address: 10.0.0.42, roles: [loadbalancer]}\n" +
 			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
-		"dedicated etcd hosts":                    {file: apartFile},
-		"etcd for events on dedicated hosts":      {file: apartFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n"},
+		"dedicated etcd hosts":                    {file: dedicatedEtcdFile},
+		"etcd for events on dedicated hosts":      {file: dedicatedEtcdFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n"},
 		"external etcd":                           {file: externalEtcdFile(t)},
-		"standalone control planes":               {file: aloneFile},
+		"standalone control planes":               {file: standaloneFile},
 		"running, Docker gives way to containerd": {file: threeAndTwo, is: onDocker},
 		"running, one host has left Docker":       {file: threeAndTwo, is: halfChanged},
 		"running, nothing changes":                {file: threeAndTwo, is: running(plane, beside)},
@@ -282,25 +282,25 @@ func topologies(t *testing.T) map[string]recorded {
 				leaver("w2", "worker", worker)}},
 		"running, a control plane becomes a worker": {file: strings.Replace(threeAndTwo,
 			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, is: running(plane, beside)},
-		"running, etcd moves to dedicated hosts": {file: apartFile, is: running(plane, beside)},
-		"running, etcd for events is added": {file: apartFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n",
+		"running, etcd moves to dedicated hosts": {file: dedicatedEtcdFile, is: running(plane, beside)},
+		"running, etcd for events is added": {file: dedicatedEtcdFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n",
 			is: running(serves, apart)},
 		"running, etcd for events moves": {file: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
 			is: events},
 		"running, control planes become nodes": {file: threeAndTwo, is: running(alone, beside)},
-		"running, new keys are trusted": {file: apartFile, is: running(serves, apart),
+		"running, new keys are trusted": {file: dedicatedEtcdFile, is: running(serves, apart),
 			stage: rotation.Trusting},
 		"running, keys were rotated": {file: threeAndTwo, is: running(plane, beside),
 			stage: rotation.Done},
 		"running, upgrade of etcd alone":                   {file: threeAndTwo, is: oldMembers},
-		"running, upgrade of kubelets with dedicated etcd": {file: apartFile, is: oldKubelets},
+		"running, upgrade of kubelets with dedicated etcd": {file: dedicatedEtcdFile, is: oldKubelets},
 		"running, upgrade to another patch": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			is: running(older, beside)},
 		"running, upgrade to another minor 1": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			is: minor("v1.36.8", "")},
 		"running, upgrade to another minor 2": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			is: minor("v1.37.1", "1.36")},
-		"running, upgrade with dedicated etcd": {file: apartFile + "kubernetesVersion: v1.37.1\n",
+		"running, upgrade with dedicated etcd": {file: dedicatedEtcdFile + "kubernetesVersion: v1.37.1\n",
 			is: running(olderServes, apart)},
 	}
 }
@@ -308,7 +308,7 @@ func topologies(t *testing.T) map[string]recorded {
 func TestOrder(t *testing.T) {
 	for name, r := range topologies(t) {
 		t.Run(name, func(t *testing.T) {
-			w := r.wish(t)
+			w := r.input(t)
 			steps, problems := Standard(everything())(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 				t.Error(err)
@@ -340,7 +340,7 @@ func TestOrder(t *testing.T) {
 func TestGoalsAreProvided(t *testing.T) {
 	needed, provided := map[string]bool{}, map[string]bool{}
 	for _, r := range topologies(t) {
-		w := r.wish(t)
+		w := r.input(t)
 		steps, _ := w.build(everything(), w.contents())
 		delete(w.Hosts, "cp3") // some goals are provided only by the placeholder of an unreachable host
 		without, _ := w.build(everything(), w.contents())
@@ -387,7 +387,7 @@ func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (K
 func TestOrderBesideRotations(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
-			w := r.wish(t)
+			w := r.input(t)
 			w.Cluster.Certificates.ServiceAccounts.Distrust = 1
 			steps, _ := Standard(everything())(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
@@ -405,7 +405,7 @@ func TestOrderWithCalico(t *testing.T) {
 	}
 	for name, r := range topologies(t) {
 		for _, how := range []string{"vxlan", "none", "policy", "gone"} {
-			w := r.wish(t)
+			w := r.input(t)
 			if n := &w.Cluster.Network; how == "vxlan" || how == "none" {
 				n.Plugin, n.Calico.Encapsulation = v1alpha1.Calico, how
 			} else {
@@ -435,7 +435,7 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
-				w := r.wish(t)
+				w := r.input(t)
 				for host := range r.is {
 					if f, there := w.Hosts[host]; there {
 						f.Kubernetes.Runtime, f.Kubernetes.Kubelet = v1alpha1.Docker, host != down

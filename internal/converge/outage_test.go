@@ -18,7 +18,7 @@ func TestOutagesCountAllVoters(t *testing.T) {
 		"a foreign voter": {[]facts.EtcdMember{{ID: "f"}}, 3, 3},
 		"a learner":       {[]facts.EtcdMember{{ID: "f", Learner: true}}, 2, 2},
 	} {
-		w := topologies(t)["running, nothing changes"].wish(t)
+		w := topologies(t)["running, nothing changes"].input(t)
 		f := w.Hosts["cp1"]
 		f.Kubernetes.Etcd.Members = slices.Concat(f.Kubernetes.Etcd.Members, c.extra)
 		w.Hosts["cp1"] = f

@@ -10,7 +10,7 @@ import (
 
 // If a component stops early because of one host, its resources must not be removed from the hosts that it skipped.
 func TestNoCleanupAfterAnError(t *testing.T) {
-	w := topologies(t)["running, nothing changes"].wish(t)
+	w := topologies(t)["running, nothing changes"].input(t)
 	steps, _ := w.build(everything(), component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
 		return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}}, {StepID: plan.StepID{Host: "w2", Name: "a"}}},
 			[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
@@ -22,7 +22,7 @@ func TestNoCleanupAfterAnError(t *testing.T) {
 
 // Unreachable hosts count against the goals that need them.
 func TestUnreachableHostsWithholdGoals(t *testing.T) {
-	w := topologies(t)["running, etcd for events is added"].wish(t)
+	w := topologies(t)["running, etcd for events is added"].input(t)
 	delete(w.Hosts, "e1")
 	delete(w.Hosts, "e2")
 	steps, _ := Standard(everything())(w)
@@ -33,7 +33,7 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 		t.Errorf("the API server does not wait for two members: %+v", s.Requires)
 	}
 
-	w = topologies(t)["running, etcd moves to dedicated hosts"].wish(t)
+	w = topologies(t)["running, etcd moves to dedicated hosts"].input(t)
 	delete(w.Hosts, "cp3")
 	steps, _ = Standard(everything())(w)
 	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: "etcd member cp2 leaves"},

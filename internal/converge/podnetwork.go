@@ -20,7 +20,7 @@ import (
 )
 
 // podProbes holds the raw results of probing the Pod network.
-type tried struct {
+type podProbes struct {
 	targets kubeapi.PodTargets
 	// nodes lists the nodes that were probed, and found holds the result from each.
 	nodes []string
@@ -30,8 +30,8 @@ type tried struct {
 }
 
 // queryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
-func (s *Session) askPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
-	err = s.asking(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+func (s *Session) queryPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
+	err = s.withAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
 		report := kubeapi.PodTargetsReport{API: api}
 		found, err := client.Look(ctx, []resource.Report{report})
 		if err != nil {
@@ -47,16 +47,16 @@ func (s *Session) askPodTargets(ctx context.Context) (targets kubeapi.PodTargets
 
 // probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
 // probes a sample of the nodes, preferring those in first.
-func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]bool) error {
-	limited, cancel := context.WithTimeout(ctx, lookTime)
+func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[string]bool) error {
+	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
-	v.tried = tried{found: map[string]resource.Found{}}
+	v.probes = podProbes{found: map[string]resource.Found{}}
 	var err error
-	if v.tried.targets, err = s.askPodTargets(limited); err != nil {
-		v.tried.why = fmt.Sprintf("cannot list Pods: %v", err)
+	if v.probes.targets, err = s.queryPodTargets(limited); err != nil {
+		v.probes.why = fmt.Sprintf("cannot list Pods: %v", err)
 		// other findings give the cause
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
-			v.tried.why = "no API server is ready"
+			v.probes.why = "no API server is ready"
 		}
 		return ctx.Err()
 	}
@@ -66,9 +66,9 @@ func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]b
 			nodes = append(nodes, h.Name)
 		}
 	}
-	v.tried.nodes = sampled(nodes, first, int(v.now.Unix()))
+	v.probes.nodes = sampleNodes(nodes, first, int(v.now.Unix()))
 	asked := map[string]bool{}
-	for _, name := range v.tried.nodes {
+	for _, name := range v.probes.nodes {
 		asked[name] = true
 	}
 	var mu sync.Mutex
@@ -77,7 +77,7 @@ func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]b
 		if !asked[name] {
 			return
 		}
-		report := container.PodReachReport{Restricted: v.tried.targets.Restricted}
+		report := container.PodReachReport{Restricted: v.probes.targets.Restricted}
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
 		}
@@ -91,7 +91,7 @@ func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]b
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		v.tried.found[name] = found
+		v.probes.found[name] = found
 	})
 }
 
@@ -133,12 +133,12 @@ func (e *PodNetworkError) Error() string {
 
 // awaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
 func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) error {
-	v := seen{lost: map[string]string{}}
-	v.hosts, v.missing = s.here()
-	v.cluster = complete(s.o.Cluster, v.hosts)
+	v := statusData{lost: map[string]string{}}
+	v.hosts, v.missing = s.fileHosts()
+	v.cluster = withInternalAddresses(s.o.Cluster, v.hosts)
 	serving := map[string]bool{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
-		if component.Serves(v.hosts[h.Name]) {
+		if component.HasAPIServer(v.hosts[h.Name]) {
 			serving[h.Name] = true
 		}
 	}
@@ -146,27 +146,27 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 		return nil
 	}
 	err := v.awaitPods(ctx, changed, func(first map[string]bool) error {
-		if err := s.tryPodNetwork(ctx, &v, first); err != nil || v.tried.why == "" {
+		if err := s.probePodNetwork(ctx, &v, first); err != nil || v.probes.why == "" {
 			return err
 		}
 		// Refresh the facts: the list of ready API servers may be out of date.
 		return s.fleet.each(ctx, func(m *member) {
 			if serving[m.host.Name] {
-				s.fleet.lookAt(ctx, m)
+				s.fleet.gatherHostFacts(ctx, m)
 			}
 		})
 	}, func(host, message string) {
 		s.fleet.event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
 	})
 	if broken, ok := errors.AsType[*PodNetworkError](err); ok {
-		broken.WayBack = s.wayBack
+		broken.WayBack = s.canRollBack
 	}
 	return err
 }
 
 // awaitPods probes until every node that ever failed passes, or until settleTime has elapsed. It reports once what it
 // is waiting for.
-func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
+func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
 	tell func(host, message string),
 ) error {
 	missed := map[string][]plan.Finding{}
@@ -176,7 +176,7 @@ func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(fi
 		if err := try(first); err != nil {
 			return err
 		}
-		v.stillMissed(missed)
+		v.updateFailures(missed)
 		var wrong []plan.Finding
 		for _, h := range v.cluster.Nodes() {
 			wrong = append(wrong, missed[h.Name]...)
@@ -188,16 +188,16 @@ func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(fi
 			}
 		}
 		switch {
-		case len(wrong) == 0 && v.tried.why == "":
+		case len(wrong) == 0 && v.probes.why == "":
 			return nil
 		case v.now.Sub(start) > settleTime:
-			return &PodNetworkError{Findings: wrong, Why: v.tried.why}
+			return &PodNetworkError{Findings: wrong, Why: v.probes.why}
 		case !told && len(wrong) > 0:
 			told = true
 			tell(wrong[0].Host, wrong[0].Message)
 		case !told:
 			told = true
-			tell("", v.tried.why)
+			tell("", v.probes.why)
 		}
 		timer := time.NewTimer(settleRetry)
 		select {
@@ -211,16 +211,16 @@ func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(fi
 
 // updateFailures updates the probe failures, by node. A node that could not be probed this time keeps its earlier
 // failures.
-func (v *seen) stillMissed(missed map[string][]plan.Finding) {
+func (v *statusData) updateFailures(missed map[string][]plan.Finding) {
 	s := v.podNetwork()
 	for _, n := range s.From {
 		if n.State != Unknown || n.empty {
 			delete(missed, n.Node)
 		}
 	}
-	f := &found{}
-	v.ofPodNetwork(f, s)
-	for _, w := range f.of(plan.SeverityError) {
+	f := &findingList{}
+	v.addPodNetworkFindings(f, s)
+	for _, w := range f.withSeverity(plan.SeverityError) {
 		missed[w.Host] = append(missed[w.Host], w)
 	}
 }

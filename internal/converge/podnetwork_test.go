@@ -34,10 +34,10 @@ func coreDNS() []kubeapi.PodTarget {
 
 // probeFrom sets the probe results. Each node in pods has a Pod that reaches all targets except those of the listed
 // kinds.
-func (w *world) tryFrom(namespace string, pods map[string][]TargetKind) {
-	w.tried.nodes, w.tried.found = nil, map[string]resource.Found{}
+func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
+	w.probes.nodes, w.probes.found = nil, map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
-		w.tried.nodes = append(w.tried.nodes, h.Name)
+		w.probes.nodes = append(w.probes.nodes, h.Name)
 		var found container.PodReachFound
 		if missed, has := pods[h.Name]; has {
 			found.Namespace, found.Pod = namespace, "pod-on-"+h.Name
@@ -51,7 +51,7 @@ func (w *world) tryFrom(namespace string, pods map[string][]TargetKind) {
 		}
 		var f resource.Found
 		f.Add(container.PodReachReport{}.ID(), found, nil)
-		w.tried.found[h.Name] = f
+		w.probes.found[h.Name] = f
 	}
 }
 
@@ -76,7 +76,7 @@ func TestPodTargets(t *testing.T) {
 			[]string{"pod kube-system/coredns-a 10.244.3.2:53", "pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
 		{"both families", "w2", []kubeapi.PodTarget{podOn("coredns-a", "w1", "10.244.3.2:53", "[fd00::2]:53")}, nil,
 			[]string{"pod kube-system/coredns-a 10.244.3.2:53", "pod kube-system/coredns-a [fd00::2]:53", api, dns}},
-		{"not on a dead host", "cp1", coreDNS(), func(w *world) { w.quiet("w1") },
+		{"not on a dead host", "cp1", coreDNS(), func(w *world) { w.makeUnreachable("w1") },
 			[]string{"pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
 		{"on a node that is not in the file", "cp1", []kubeapi.PodTarget{podOn("coredns-a", "joined", "10.244.9.2:53")},
 			nil,
@@ -92,7 +92,7 @@ func TestPodTargets(t *testing.T) {
 			if c.other != nil {
 				c.other(w)
 			}
-			w.tried.targets.Pods = c.pods
+			w.probes.targets.Pods = c.pods
 			var got []string
 			for _, t := range w.podTargets(c.node) {
 				got = append(got, fmt.Sprint(t.kind, " ", t.name, " ", t.At))
@@ -138,14 +138,14 @@ func TestSampledNodes(t *testing.T) {
 	for i := range 5000 {
 		nodes = append(nodes, fmt.Sprint("n", i))
 	}
-	if got := sampled(nodes[:5], nil, 7); !slices.Equal(got, nodes[:5]) {
+	if got := sampleNodes(nodes[:5], nil, 7); !slices.Equal(got, nodes[:5]) {
 		t.Errorf("a small cluster is sampled as %v", got)
 	}
 	first := map[string]bool{"n17": true, "n4999": true}
 	seen := map[string]bool{}
 	for turn := range 100 {
-		got := sampled(nodes, first, turn)
-		if len(got) != maxTried || len(slices.Compact(slices.Sorted(slices.Values(got)))) != maxTried ||
+		got := sampleNodes(nodes, first, turn)
+		if len(got) != maxProbedNodes || len(slices.Compact(slices.Sorted(slices.Values(got)))) != maxProbedNodes ||
 			!slices.Equal(got[:2], []string{"n17", "n4999"}) {
 			t.Fatalf("turn %d samples %v", turn, got)
 		}
@@ -159,7 +159,7 @@ func TestSampledNodes(t *testing.T) {
 	for _, n := range nodes {
 		first[n] = true
 	}
-	if got := sampled(nodes, first, 0); !slices.Equal(got, nodes[:maxTried]) {
+	if got := sampleNodes(nodes, first, 0); !slices.Equal(got, nodes[:maxProbedNodes]) {
 		t.Errorf("with all nodes preferred, the sample is %v", got)
 	}
 }
@@ -168,16 +168,16 @@ func TestSampledNodes(t *testing.T) {
 func TestAwaitPods(t *testing.T) {
 	const broken = "n150"
 	id := container.PodReachReport{}.ID()
-	unreachable := func(w *world) { w.tried = tried{why: "no API server is ready"} }
+	unreachable := func(w *world) { w.probes = podProbes{why: "no API server is ready"} }
 	lost := func(w *world) {
 		var f resource.Found
 		f.Add(id, nil, errors.New("containerd does not answer"))
-		w.tried.found[broken] = f
+		w.probes.found[broken] = f
 	}
 	empty := func(w *world) {
 		var f resource.Found
 		f.Add(id, container.PodReachFound{}, nil)
-		w.tried.found[broken] = f
+		w.probes.found[broken] = f
 	}
 	for _, c := range []struct {
 		name string
@@ -220,11 +220,11 @@ func TestAwaitPods(t *testing.T) {
 					if time.Since(start) < c.until {
 						pods[broken] = []TargetKind{APITarget}
 					}
-					w.tried.why = ""
-					w.tryFrom("kube-system", pods)
+					w.probes.why = ""
+					w.probeFrom("kube-system", pods)
 					// the first sample happens to include the broken node
-					w.tried.nodes = sampled(names, first, attempts-1)
-					if c.until > 0 && !slices.Contains(w.tried.nodes, broken) {
+					w.probes.nodes = sampleNodes(names, first, attempts-1)
+					if c.until > 0 && !slices.Contains(w.probes.nodes, broken) {
 						t.Errorf("attempt %d does not probe the broken node", attempts)
 					}
 					if c.then != nil && attempts > 1 {
@@ -274,7 +274,7 @@ func TestPodNetworkStatus(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.tryFrom("kube-system", c.from)
+			w.probeFrom("kube-system", c.from)
 			s := w.look()
 			if got := s.PodNetwork.Text(); got != c.text {
 				t.Errorf("got %q; want %q", got, c.text)
@@ -294,14 +294,14 @@ func TestPodNetworkStatus(t *testing.T) {
 
 	// A missing route is distinguished from a firewall.
 	w := newWorld(t)
-	w.tryFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget}})
+	w.probeFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget}})
 	var found container.PodReachFound
 	id := container.PodReachReport{}.ID()
-	if why := w.tried.found["w1"].Get(id, &found); why != "" {
+	if why := w.probes.found["w1"].Get(id, &found); why != "" {
 		t.Fatal(why)
 	}
 	found.Reached[0].Obstacle = measure.NoRoute
-	f := w.tried.found["w1"]
+	f := w.probes.found["w1"]
 	f.Add(id, found, nil)
 	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Kind != routes || s.Findings[0].Kind == firewall {
 		t.Errorf("without a route, findings are %+v", s.Findings)
@@ -314,7 +314,7 @@ func TestPodNetworkStatus(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.cluster.Network.Plugin = v1alpha1.NoPlugin
-		w.tryFrom(namespace, map[string][]TargetKind{"w1": {APITarget}})
+		w.probeFrom(namespace, map[string][]TargetKind{"w1": {APITarget}})
 		if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Severity != want {
 			t.Errorf("for a Pod in %s, got findings %+v", namespace, s.Findings)
 		}
@@ -329,7 +329,7 @@ func TestPodNetworkCauses(t *testing.T) {
 		"the cluster's DNS does not answer Pods": {"w1": {DNSTarget}, "w2": {DNSTarget}},
 	} {
 		w, m := newWorld(t), newMeasured(t)
-		w.tryFrom("kube-system", from)
+		w.probeFrom("kube-system", from)
 		d := m.survey().diagnosis(w.look())
 		if len(d.Causes) != 1 || d.Causes[0].Name != name ||
 			!reflect.DeepEqual(d.Causes[0].Hosts[:1], []string{"w1"}) || len(d.Unexplained) > 0 {

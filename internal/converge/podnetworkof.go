@@ -84,7 +84,7 @@ type target struct {
 const (
 	// maxProbedNodes limits the number of probed nodes. A cluster-wide fault also shows in a sample, and the next probe
 	// picks different nodes.
-	maxTried = 64
+	maxProbedNodes = 64
 	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
 	maxPodTargets = 2
 	// apiServicePort is the port of the Service default/kubernetes, which the API servers create.
@@ -94,19 +94,19 @@ const (
 
 // sampleNodes returns the nodes to probe: all of them or, in a large cluster, those in first followed by others spread
 // evenly over the list. turn sets the offset of that spread.
-func sampled(nodes []string, first map[string]bool, turn int) []string {
-	if len(nodes) <= maxTried {
+func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
+	if len(nodes) <= maxProbedNodes {
 		return nodes
 	}
 	var list, others []string
 	for _, n := range nodes {
-		if first[n] && len(list) < maxTried {
+		if first[n] && len(list) < maxProbedNodes {
 			list = append(list, n)
 		} else {
 			others = append(others, n)
 		}
 	}
-	room := maxTried - len(list)
+	room := maxProbedNodes - len(list)
 	for i := range room {
 		list = append(list, others[(turn+i*len(others)/room)%len(others)])
 	}
@@ -115,9 +115,9 @@ func sampled(nodes []string, first map[string]bool, turn int) []string {
 
 // podTargets returns the targets that the Pods of a node must reach. Each node starts at a different target Pod, so
 // that a small cluster is covered completely.
-func (v *seen) podTargets(node string) []target {
+func (v *statusData) podTargets(node string) []target {
 	var list []target
-	all := v.tried.targets.Pods
+	all := v.probes.targets.Pods
 	begin := max(0, slices.IndexFunc(v.cluster.Hosts, func(h v1alpha1.Host) bool { return h.Name == node }))
 	on := map[string]bool{node: true}
 	for i := range all {
@@ -152,12 +152,12 @@ func (v *seen) podTargets(node string) []target {
 }
 
 // podNetwork summarizes the probe results.
-func (v *seen) podNetwork() PodNetworkStatus {
-	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.tried.why, From: []NodeReachStatus{}}
-	for _, name := range v.tried.nodes {
+func (v *statusData) podNetwork() PodNetworkStatus {
+	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.probes.why, From: []NodeReachStatus{}}
+	for _, name := range v.probes.nodes {
 		n := NodeReachStatus{Node: name, State: Unknown}
 		var found container.PodReachFound
-		n.Why = v.tried.found[name].Get(container.PodReachReport{}.ID(), &found)
+		n.Why = v.probes.found[name].Get(container.PodReachReport{}.ID(), &found)
 		if n.Why == "" && found.Pod == "" {
 			n.empty = true
 			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
@@ -165,7 +165,7 @@ func (v *seen) podNetwork() PodNetworkStatus {
 		if n.Why == "" {
 			s.Asked++
 			n.State, n.Pod, n.system = Healthy, found.Namespace+"/"+found.Pod, found.Namespace == "kube-system"
-			v.reached(&s, &n, found.Reached)
+			v.countReached(&s, &n, found.Reached)
 		}
 		s.From = append(s.From, n)
 	}
@@ -176,7 +176,7 @@ func (v *seen) podNetwork() PodNetworkStatus {
 }
 
 // countReached counts the targets that the Pods of a node reached, and records those that they missed.
-func (v *seen) reached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
+func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
 	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
 		DNSCacheTarget: {}}
 	kinds, missed := map[TargetKind]bool{}, map[TargetKind]bool{}
@@ -220,7 +220,7 @@ func (s PodNetworkStatus) Text() string {
 }
 
 // addPodNetworkFindings reports the targets that Pods cannot reach.
-func (v *seen) ofPodNetwork(f *found, s PodNetworkStatus) {
+func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 	for _, n := range s.From {
 		missed := map[TargetKind]bool{}
 		for _, m := range n.Missed {
@@ -255,7 +255,7 @@ func (m MissedTarget) text() string {
 
 // podNetworkCause returns the likely cause of a missed target and its remedy, judging by which other targets were
 // missed.
-func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
+func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
 		return "", dnsCacheRemedy

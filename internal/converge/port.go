@@ -13,7 +13,7 @@ import (
 
 // listenPorts returns the ports on which the cluster's processes listen on a host, with ranges expanded and without
 // duplicates.
-func portsOf(c component.Context, h v1alpha1.Host) []component.Port {
+func listenPorts(c component.Context, h v1alpha1.Host) []component.Port {
 	var list []component.Port
 	for _, p := range c.Ports(h) {
 		for n := p.Number; p.Process != "" && n <= max(p.Number, p.Last); n++ {
@@ -24,7 +24,7 @@ func portsOf(c component.Context, h v1alpha1.Host) []component.Port {
 }
 
 // portConflicts describes each needed port that an unrelated process is using.
-func taken(needed []component.Port, listeners []measure.Listener) []string {
+func portConflicts(needed []component.Port, listeners []measure.Listener) []string {
 	var list []string
 	for _, p := range needed {
 		i := slices.IndexFunc(listeners, func(l measure.Listener) bool {
@@ -54,7 +54,7 @@ func portsInUse(c component.Context) []plan.Finding {
 			continue
 		}
 		var who []string
-		for _, p := range portsOf(c, h) {
+		for _, p := range listenPorts(c, h) {
 			if process := has[p.String()]; process != "" {
 				who = append(who, p.String()+" by "+process)
 			}

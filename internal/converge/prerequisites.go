@@ -21,7 +21,7 @@ func (s *Session) ToInstall() []plan.Finding { return s.toInstall }
 
 // checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
 // file leaves a component to the user.
-func (s *Session) lookForPrerequisites(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
+func (s *Session) checkPrerequisites(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
 	left := component.Prerequisites(s.o.Cluster)
 	if !left.Any() {
 		return nil
@@ -29,7 +29,7 @@ func (s *Session) lookForPrerequisites(ctx context.Context, hosts map[string]fac
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	nodes, _ := s.Nodes(limited) // the steps report an unreachable API
-	return toInstall(complete(s.o.Cluster, hosts), hosts, left.Missing(nodes))
+	return toInstall(withInternalAddresses(s.o.Cluster, hosts), hosts, left.Missing(nodes))
 }
 
 // toInstall returns a finding for each missing component, with the values that its installer needs.
@@ -84,7 +84,7 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 
 // addPrerequisiteFindings reports the components that the user still has to install. It returns the status without the
 // resulting faults, which would bury that finding.
-func (v *seen) ofPrerequisites(f *found, s Status) Status {
+func (v *statusData) addPrerequisiteFindings(f *findingList, s Status) Status {
 	var nodes []kubeapi.NodeFound
 	_ = v.api.Get(kubeapi.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
 	missing := component.Prerequisites(v.cluster).Missing(nodes)

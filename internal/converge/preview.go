@@ -35,12 +35,12 @@ func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts
 	if len(reports) == 0 {
 		return nil, nil
 	}
-	v.found, v.lost = s.askFor(ctx, reports, previewTime)
+	v.found, v.lost = s.collectReports(ctx, reports, previewTime)
 	return v.findings(), ctx.Err()
 }
 
 // collectReports requests reports from hosts. It returns the results and the errors, both by host.
-func (s *Session) askFor(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
+func (s *Session) collectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
 	all map[string]resource.Found, lost map[string]string,
 ) {
 	all, lost = map[string]resource.Found{}, map[string]string{}
@@ -75,7 +75,7 @@ func (v preview) reports() map[string][]resource.Report {
 			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
 		}
 	}
-	if !slices.ContainsFunc(v.servers(), func(s server) bool { return s.behaves < minor(v.to) }) {
+	if !slices.ContainsFunc(v.servers(), func(s server) bool { return s.effectiveMinor < minor(v.to) }) {
 		return all
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {

@@ -23,7 +23,7 @@ func (v preview) findings() []plan.Finding {
 	ending, reports := map[string]kubeapi.EndingAPI{}, v.reports()
 	for _, h := range v.Cluster.Hosts {
 		if why := v.lost[h.Name]; why != "" {
-			list = append(list, unforeseen(h.Name, why))
+			list = append(list, previewFailed(h.Name, why))
 			continue
 		}
 		var (
@@ -38,7 +38,7 @@ func (v preview) findings() []plan.Finding {
 		}
 		for _, r := range reports[h.Name] {
 			if why := v.found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
-				list = append(list, unforeseen(h.Name, why))
+				list = append(list, previewFailed(h.Name, why))
 			}
 		}
 		for _, a := range apis {
@@ -50,7 +50,7 @@ func (v preview) findings() []plan.Finding {
 		}
 		list = append(append(list, v.diskSpace(h.Name, rooms)...), v.skew(nodes)...)
 	}
-	return append(endingProblems(ending, minor(v.to)), list...)
+	return append(removedAPIProblems(ending, minor(v.to)), list...)
 }
 
 // diskSpace warns if the new images would fill a host's disk beyond the kubelet's threshold. The message omits the free
@@ -96,7 +96,7 @@ func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
 	var list []plan.Finding
 	for _, n := range nodes {
 		if _, upgraded := v.Hosts[n.Name]; upgraded || !semver.IsValid(n.Kubelet) ||
-			minor(v.to)-minor(n.Kubelet) <= maxOlder {
+			minor(v.to)-minor(n.Kubelet) <= maxKubeletSkew {
 			continue
 		}
 		why, remedy := "is not in the cluster file", "Upgrade the node first, or delete it"
@@ -105,18 +105,18 @@ func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
 		}
 		list = append(list, plan.Finding{Careful: true, Remedy: remedy,
 			Message: fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+
-				"minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
+				"minor versions behind %s", n.Name, why, n.Kubelet, maxKubeletSkew, v.to)})
 	}
 	return list
 }
 
 // previewFailed returns the warning for a host whose pre-upgrade reports failed.
-func unforeseen(host, why string) plan.Finding {
+func previewFailed(host, why string) plan.Finding {
 	return plan.Finding{Host: host, Careful: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 
 // removedAPIProblems reports the users of APIs that minor version to no longer serves.
-func endingProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
+func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
 	var problems []plan.Finding
 	for _, name := range slices.Sorted(maps.Keys(ending)) {
 		a := ending[name]

@@ -18,7 +18,7 @@ import (
 // runningAt returns a cluster of three control planes and a worker, all at the given version.
 func runningAt(t *testing.T, version, more string) Input {
 	t.Helper()
-	return wishOf(t, planesFile+workerFile+more, func(name string, f *facts.Host) {
+	return inputFor(t, planesFile+workerFile+more, func(name string, f *facts.Host) {
 		f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: version, API: name != "w1"}
 		if f.Kubernetes.API {
 			f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "kube-apiserver:" + version}
@@ -94,7 +94,7 @@ func TestSettingsOnTheWay(t *testing.T) {
 			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
 	}
 	c, _ := w.context(w.Bundles[0])
-	got := w.settingsOnTheWay(c, w.Bundles[0])
+	got := w.checkSettingsOnUpgradePath(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
 		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while it emulates v1.35.12") {
 		t.Errorf("got %+v", got)

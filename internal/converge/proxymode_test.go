@@ -54,7 +54,7 @@ func TestProxyMode(t *testing.T) {
 				}
 				if strings.Contains(c.joined, h.Name) {
 					f.Identity.Cluster, f.Kubernetes = "id", worker
-					if w.Cluster.Carries(h) {
+					if w.Cluster.RunsStaticPods(h) {
 						f.Kubernetes = plane
 					}
 				}
@@ -63,7 +63,7 @@ func TestProxyMode(t *testing.T) {
 					w.Hosts[h.Name] = f
 				}
 			}
-			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(w.Cluster, w.Hosts) }
+			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(w.Cluster, w.Hosts) }
 			steps, problems := Standard(everything())(w)
 
 			var text strings.Builder
@@ -94,7 +94,7 @@ func TestProxyMode(t *testing.T) {
 					continue
 				}
 				// After these steps, a host reports that the cluster exists.
-				before := hostsOf(closure(steps, []plan.StepID{s.StepID}), kubeproxy.DefaultModeStep)
+				before := hostsOf(withPrerequisites(steps, []plan.StepID{s.StepID}), kubeproxy.DefaultModeStep)
 				if got := slices.Contains(before, s.Host); got != c.recorded {
 					t.Errorf("iptables is recorded before %s: %t", s.StepID, got)
 				}

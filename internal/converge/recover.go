@@ -39,37 +39,37 @@ type EtcdRecovery struct {
 // after the member runs with its normal configuration again.
 func (s *Session) RecoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
 	ask func(EtcdRecovery) error) error {
-	return s.ended(ctx, s.recoverEtcd(ctx, b, name, host, ask))
+	return s.finalError(ctx, s.recoverEtcd(ctx, b, name, host, ask))
 }
 
 func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
 	ask func(EtcdRecovery) error) error {
-	hosts, _ := s.here()
-	var there []v1alpha1.Host
+	hosts, _ := s.fileHosts()
+	var reachable []v1alpha1.Host
 	for _, h := range s.o.Cluster.CoreHosts() {
 		if _, answers := hosts[h.Name]; answers {
-			there = append(there, h)
+			reachable = append(reachable, h)
 		}
 	}
-	if len(there) == 0 {
+	if len(reachable) == 0 {
 		return errors.New(
 			"no control-plane or etcd host is reachable; recovery needs one that has the data of an etcd member")
 	}
-	if err := s.lockOf(ctx, there); err != nil {
+	if err := s.lockMajority(ctx, reachable); err != nil {
 		return err
 	}
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.meet(ctx); err != nil { // hosts that were removed from the cluster file may still have members
+	if err := s.connectDeparting(ctx); err != nil { // hosts that were removed from the cluster file may still have members
 		return err
 	}
-	in, r, err := s.recovery(b, name, host)
+	in, r, err := s.prepareRecovery(b, name, host)
 	if err != nil {
 		return err
 	}
 	if r.Again {
-		return s.settleEtcd(ctx, in, r, ask)
+		return s.resumeRecovery(ctx, in, r, ask)
 	}
 	steps, err := etcd.Recovery(in)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	// Ignore interrupts from here on: the member must not be left in a mode that drops all other members at every
 	// start.
 	ctx = context.WithoutCancel(ctx)
-	settling, err := in.Settling()
+	settling, err := in.RestartNormally()
 	if err != nil {
 		return err
 	}
@@ -98,18 +98,18 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	if err != nil {
 		return err
 	}
-	return s.settled(ctx, p, in)
+	return s.finishRecovery(ctx, p, in)
 }
 
 // resumeRecovery finishes an interrupted recovery. The member is already the only one, but may still be configured to
 // force a new cluster.
-func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdRecovery,
+func (s *Session) resumeRecovery(ctx context.Context, in etcd.RecoveryInput, r EtcdRecovery,
 	ask func(EtcdRecovery) error) error {
-	settling, err := in.Settling()
+	settling, err := in.RestartNormally()
 	if err != nil {
 		return err
 	}
-	steps := append(in.Ending(), settling)
+	steps := append(in.StopOthers(), settling)
 	if r.Plan, err = s.planSteps(ctx, steps); err != nil {
 		return err
 	}
@@ -121,24 +121,24 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	if err := ask(r); err != nil {
 		return err
 	}
-	return s.settled(ctx, r.Plan, in)
+	return s.finishRecovery(ctx, r.Plan, in)
 }
 
 // finishRecovery restarts the control planes and then runs the last plan of a recovery. The order matters: until that
 // plan has run, another attempt can tell that the recovery is unfinished.
-func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
-	return errors.Join(s.relist(ctx, in), s.settle(ctx, p, in))
+func (s *Session) finishRecovery(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
+	return errors.Join(s.relist(ctx, in), s.runFinalPlan(ctx, p, in))
 }
 
 // runFinalPlan runs the last plan of a recovery and checks that the member has a quorum.
-func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
+func (s *Session) runFinalPlan(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
 	of, host := in.Etcd, in.Host.Name
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
 			"%w\nThe member may still drop all other members each time it starts: run the same command again before "+
 				"anything else", err)
 	}
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	hosts, missing := s.Facts()
@@ -168,9 +168,9 @@ func (s *Session) relist(ctx context.Context, in etcd.RecoveryInput) error {
 }
 
 // prepareRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
-func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryInput, EtcdRecovery, error) {
-	hosts, missing := s.here()
-	c := complete(s.o.Cluster, hosts)
+func (s *Session) prepareRecovery(b *bundle.Bundle, name, host string) (etcd.RecoveryInput, EtcdRecovery, error) {
+	hosts, missing := s.fileHosts()
+	c := withInternalAddresses(s.o.Cluster, hosts)
 	id, problems := identify(c, hosts, "")
 	for _, p := range problems {
 		if p.Blocks {
@@ -185,7 +185,7 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 		return etcd.RecoveryInput{}, EtcdRecovery{}, errors.New(why)
 	}
 	leavers := s.leavers(id)
-	every := component.Context{Hosts: hosts, Leaving: leavers}.Every()
+	every := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()
 	of := c.MainEtcd()
 	if c.Etcd.External.Wanted() {
 		return etcd.RecoveryInput{}, EtcdRecovery{},
@@ -211,7 +211,7 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	}
 	in.Host = *c.Host(host)
 	r := EtcdRecovery{Host: host, Again: again}
-	r.Ends, r.Unreachable = others(of, every, host, leavers)
+	r.Ends, r.Unreachable = otherMemberHosts(of, every, host, leavers)
 	in.Others = r.Ends
 	for _, step := range in.Relisting(time.Time{}) {
 		r.Restarts = append(r.Restarts, step.Host)
@@ -222,7 +222,7 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 // otherMemberHosts returns the reachable hosts, other than host, whose members will be stopped, and the unreachable
 // hosts that may have a member. Both are sorted by name. Candidates come from the surviving member's member list as
 // well as from the cluster file.
-func others(c cluster.EtcdCluster, every map[string]facts.Host, host string, leavers []facts.Leaver) (ends,
+func otherMemberHosts(c cluster.EtcdCluster, every map[string]facts.Host, host string, leavers []facts.Leaver) (ends,
 	unreachable []string) {
 	may := map[string]bool{}
 	for _, h := range c.Hosts {

@@ -33,7 +33,7 @@ func TestWhoseMembersEnd(t *testing.T) {
 					Unreachable: "no route"},
 			}, []string{"older"}, []string{"plane"}},
 	} {
-		ends, unreachable := others(model(t).MainEtcd(), c.every, "c1", c.leavers)
+		ends, unreachable := otherMemberHosts(model(t).MainEtcd(), c.every, "c1", c.leavers)
 		if !slices.Equal(ends, c.ends) || !slices.Equal(unreachable, c.unreachable) {
 			t.Errorf("%s: %q are stopped, %q are unreachable", c.name, ends, unreachable)
 		}

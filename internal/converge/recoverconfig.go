@@ -20,7 +20,7 @@ import (
 )
 
 // StoredConfig is the cluster configuration that a control plane stores.
-type Remembered struct {
+type StoredConfig struct {
 	// File is an exact copy of the last applied cluster file, or of the last one with which the cluster was healthy.
 	File []byte
 	// Written is the time at which the file was stored, according to the host's clock.
@@ -31,11 +31,11 @@ type Remembered struct {
 
 // LastHealthy returns the cluster file of the last run that left the cluster healthy. It takes the newest copy on the
 // session's hosts, because a control plane that was unreachable during that run has an older one.
-func (s *Session) LastHealthy(ctx context.Context) (Remembered, error) {
-	var newest Remembered
+func (s *Session) LastHealthy(ctx context.Context) (StoredConfig, error) {
+	var newest StoredConfig
 	var why []error
 	for _, h := range s.o.Cluster.Hosts {
-		r, err := s.Remembered(ctx, h.Name, true)
+		r, err := s.StoredConfig(ctx, h.Name, true)
 		if err != nil {
 			why = append(why, err)
 		} else if r.Written.After(newest.Written) {
@@ -50,29 +50,29 @@ func (s *Session) LastHealthy(ctx context.Context) (Remembered, error) {
 
 // StoredConfig reads the last applied cluster file from a host or, if healthy is true, the last one with which the
 // cluster was healthy. It takes no locks and changes nothing.
-func (s *Session) Remembered(ctx context.Context, host string, healthy bool) (Remembered, error) {
+func (s *Session) StoredConfig(ctx context.Context, host string, healthy bool) (StoredConfig, error) {
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]
 	if !answered {
-		return Remembered{}, errors.New(missing[host])
+		return StoredConfig{}, errors.New(missing[host])
 	}
 	client, err := s.fleet.connected(ctx, host)
 	if err != nil {
-		return Remembered{}, err
+		return StoredConfig{}, err
 	}
 	report := files.ClusterFileReport{Healthy: healthy}
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
-		return Remembered{}, err
+		return StoredConfig{}, err
 	}
 	var is files.ClusterFileFound
 	if why := found.Get(report.ID(), &is); why != "" {
-		return Remembered{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
+		return StoredConfig{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
 	}
-	if err := remembersFile(host, f, is.Content, healthy); err != nil {
-		return Remembered{}, err
+	if err := checkStoredFile(host, f, is.Content, healthy); err != nil {
+		return StoredConfig{}, err
 	}
-	r := Remembered{File: is.Content, Written: is.Written}
+	r := StoredConfig{File: is.Content, Written: is.Written}
 	if f.Inventory != nil {
 		r.Inventory = *f.Inventory
 	}
@@ -80,7 +80,7 @@ func (s *Session) Remembered(ctx context.Context, host string, healthy bool) (Re
 }
 
 // checkStoredFile returns an error that explains why a host has no stored cluster file, or nil if it has one.
-func remembersFile(host string, f facts.Host, content []byte, healthy bool) error {
+func checkStoredFile(host string, f facts.Host, content []byte, healthy bool) error {
 	switch {
 	case len(content) > 0:
 		return nil
@@ -123,7 +123,7 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 			list = append(list, fmt.Sprintf("%s is in the file but has never been reached", h.Name))
 		case is.Address != h.Address || is.Port != h.SSH.Port:
 			list = append(list, fmt.Sprintf("%s is at %s in the file but was last reached at %s", h.Name,
-				at(h.Address, h.SSH.Port), at(is.Address, is.Port)))
+				addressAndPort(h.Address, h.SSH.Port), addressAndPort(is.Address, is.Port)))
 		case !slices.Equal(is.Roles, roles):
 			list = append(list, fmt.Sprintf("%s has the roles %s in the file but previously had %s", h.Name,
 				strings.Join(roles, ", "), strings.Join(is.Roles, ", ")))
@@ -137,13 +137,13 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 			list = append(list,
 				fmt.Sprintf("%s is not in the file but has not been removed from the cluster yet; it was last "+
 					"reached at %s",
-					name, at(h.Address, h.Port)))
+					name, addressAndPort(h.Address, h.Port)))
 		}
 	}
 	return list
 }
 
-func at(address string, port int) string {
+func addressAndPort(address string, port int) string {
 	if port == 0 {
 		return address
 	}
@@ -207,7 +207,7 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		}
 	}
 	for i, f := range spec.Files {
-		list = append(list, NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, havers(f) + " have a copy at " +
+		list = append(list, NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, fileTargets(f) + " have a copy at " +
 			f.Path})
 	}
 	if e := spec.Etcd.External; e.Wanted() {
@@ -240,7 +240,7 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 }
 
 // fileTargets describes the hosts that receive a user-supplied file.
-func havers(f v1alpha1.File) string {
+func fileTargets(f v1alpha1.File) string {
 	if len(f.Roles) == 0 {
 		return "all hosts"
 	}

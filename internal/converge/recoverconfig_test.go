@@ -97,7 +97,7 @@ addons: {coreDNS: {corefile: Corefile}}
 }
 
 func TestWhoRemembersNoClusterFile(t *testing.T) {
-	member := of("c1", "x")
+	member := hostInCluster("c1", "x")
 	plane := member
 	plane.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c1", Address: "10.0.0.1",
 		Roles: []string{"control-plane"}}}}
@@ -112,7 +112,7 @@ func TestWhoRemembersNoClusterFile(t *testing.T) {
 		{plane, "",
 			"Name another control plane, or write the file again; its hosts are c1 at 10.0.0.1 (control-plane)"},
 	} {
-		err := remembersFile("c1", c.host, []byte(c.content), false)
+		err := checkStoredFile("c1", c.host, []byte(c.content), false)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("want %q: %v", c.want, err)
 		}

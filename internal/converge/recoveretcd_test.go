@@ -29,7 +29,7 @@ const etcdManifest = "/etc/kubernetes/manifests/etcd.yaml"
 
 // lostQuorum simulates three control planes without a quorum, of which c3 is unreachable. The etcd members exist only
 // as facts.
-type lost struct {
+type lostQuorum struct {
 	machines map[string]*fake.Machine
 	etcd     map[string]facts.Etcd
 	serving  sync.WaitGroup
@@ -39,9 +39,9 @@ type anyLock struct{}
 
 func (anyLock) TryLock(agent.Holder) (func(), *agent.Holder, error) { return func() {}, nil, nil }
 
-func newLost(t *testing.T) *lost {
+func newLostQuorum(t *testing.T) *lostQuorum {
 	t.Helper()
-	l := &lost{machines: map[string]*fake.Machine{}, etcd: map[string]facts.Etcd{}}
+	l := &lostQuorum{machines: map[string]*fake.Machine{}, etcd: map[string]facts.Etcd{}}
 	for _, name := range []string{"c1", "c2"} {
 		m := fake.New(name, nil)
 		m.SetRuntime(new(fake.Runtime))
@@ -60,7 +60,7 @@ func newLost(t *testing.T) *lost {
 	return l
 }
 
-func (l *lost) open(t *testing.T) *converge.Session {
+func (l *lostQuorum) open(t *testing.T) *converge.Session {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml",
 		[]byte(
@@ -97,7 +97,7 @@ func (l *lost) open(t *testing.T) *converge.Session {
 	return s
 }
 
-func (l *lost) content(t *testing.T, host, path string) string {
+func (l *lostQuorum) content(t *testing.T, host, path string) string {
 	t.Helper()
 	f, err := l.machines[host].Env(nil).Files.Open(path)
 	if err != nil {
@@ -113,7 +113,7 @@ func (l *lost) content(t *testing.T, host, path string) string {
 // A recovery stops the other members before it makes the survivor a single-member cluster. It fails at that point,
 // since no real etcd runs here, and resumes on the next attempt.
 func TestRecoverEtcd(t *testing.T) {
-	l := newLost(t)
+	l := newLostQuorum(t)
 	b := &bundle.Bundle{Kubernetes: "v1.37.1",
 		Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0",
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
@@ -171,7 +171,7 @@ func TestRecoverEtcd(t *testing.T) {
 
 // One remaining host out of three is enough, even though it cannot take a majority of the locks.
 func TestRecoverEtcdOfTheLastHost(t *testing.T) {
-	l := newLost(t)
+	l := newLostQuorum(t)
 	delete(l.machines, "c2")
 	b := &bundle.Bundle{Kubernetes: "v1.37.1",
 		Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0",

@@ -42,7 +42,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	for _, h := range c.Hosts[:4] {
 		w.Hosts[h.Name] = debian(h)
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	b := everything()
 	_, lacking := Standard(b)(w)
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,

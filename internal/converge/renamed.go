@@ -16,13 +16,13 @@ import (
 // the new name. A node cannot be renamed in place, because its name is in its certificates, Pods and volumes, and in
 // etcd's member list. The machine is therefore removed under its old name, like any host that is dropped from the file,
 // and joins again as a new host.
-func renamed(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
+func renamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	machines := newMachineIDs(c, hosts)
 	known := machines.known
 	all := map[string]facts.InventoryHost{}
 	for _, h := range c.Hosts {
 		f, answered := hosts[h.Name]
-		machine := machines.of(h)
+		machine := machines.effectiveID(h)
 		if !answered || machine == "" || known[h.Name].Machine == machine {
 			continue
 		}
@@ -90,25 +90,25 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 	all, _ := s.Facts()
 	hosts := map[string]facts.Host{}
 	for _, h := range s.file.Hosts {
-		if f, answered := all[s.nameOf(h.Name)]; answered {
+		if f, answered := all[s.currentName(h.Name)]; answered {
 			hosts[h.Name] = f
 		}
 	}
-	now := renamed(s.file, hosts, s.o.Forget)
+	now := renamedHosts(s.file, hosts, s.o.Forget)
 	rest, problems := withoutRenamed(s.file, now)
 	problems = append(problems, newMachineIDs(s.file, hosts).conflicts(s.o.Forget)...)
 	if len(problems) > 0 {
 		rest, now = s.file, nil
 	}
 	for _, h := range s.file.Hosts {
-		is, shall := s.nameOf(h.Name), h.Name
+		current, want := s.currentName(h.Name), h.Name
 		if was, leaves := now[h.Name]; leaves {
-			shall = was.Name
+			want = was.Name
 		}
-		if is == shall {
+		if current == want {
 			continue
 		}
-		if err := s.fleet.rename(ctx, s.fleet.members[is], shall); err != nil {
+		if err := s.fleet.rename(ctx, s.fleet.members[current], want); err != nil {
 			return nil, err
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 }
 
 // currentName returns the name that the session currently uses for a host in the cluster file.
-func (s *Session) nameOf(name string) string {
+func (s *Session) currentName(name string) string {
 	if was, leaves := s.renamed[name]; leaves {
 		return was.Name
 	}

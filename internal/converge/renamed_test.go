@@ -55,7 +55,7 @@ func TestRenamed(t *testing.T) {
 				}
 			}
 			file := &cluster.Cluster{Cluster: spec}
-			got := renamed(file, hosts, nil)
+			got := renamedHosts(file, hosts, nil)
 			for name, was := range got {
 				if c.want[name] != was.Name || was.Left {
 					t.Errorf("%s is %+v", name, was)

@@ -15,7 +15,7 @@ import (
 )
 
 // withResets returns the simulation's components, plus a step that resets each departing host.
-func leaving(o *simOperator) converge.Components {
+func withResets(o *simOperator) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := o.components(1)(w)
 		for _, l := range w.Leaving {
@@ -48,8 +48,8 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				f.rename(from, to)
 				o := f.operator("b")
 				var h listener
-				p := o.with(leaving(o))
-				p.Events, p.LockFirst = h.hear, true
+				p := o.with(withResets(o))
+				p.Events, p.LockFirst = h.record, true
 				if err := apply(p); err != nil {
 					t.Fatal(err)
 				}
@@ -73,7 +73,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 					t.Errorf("the inventory is %s, %v", known, err)
 				}
 				o = f.operator("c")
-				s, err := converge.Open(context.Background(), o.with(leaving(o)))
+				s, err := converge.Open(context.Background(), o.with(withResets(o)))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -42,7 +42,7 @@ hosts:
 			w.Hosts[h.Name] = debian(h)
 		}
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	steps, _ := Standard(everything())(w)
 	hosts := map[string]renewing{}
 	for _, s := range steps {

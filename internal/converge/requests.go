@@ -15,7 +15,7 @@ import (
 
 // maxPendingTime is how long a certificate signing request may be pending for no known reason before it is reported.
 // The approver takes milliseconds, and rechecks all requests every 5 minutes.
-const waits = 2 * time.Minute
+const maxPendingTime = 2 * time.Minute
 
 // The signers of kubelet certificates.
 const (
@@ -24,7 +24,7 @@ const (
 )
 
 // addCSRFindings reports pending certificate signing requests of kubelets.
-func (v *seen) ofRequests(f *found, requests []kubeapi.RequestFound) {
+func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFound) {
 	sans := clusterobjects.SANsOf(v.cluster)
 	said := map[string]bool{} // a kubelet creates a new request every 15 minutes
 	for _, r := range requests {
@@ -36,7 +36,7 @@ func (v *seen) ofRequests(f *found, requests []kubeapi.RequestFound) {
 		case why != "":
 			said[host+why] = true
 			f.warn(host, pending+": "+why, remedy)
-		case (r.Signer == servingSigner || r.Signer == clientSigner) && v.now.Sub(r.Since) >= waits:
+		case (r.Signer == servingSigner || r.Signer == clientSigner) && v.now.Sub(r.Since) >= maxPendingTime:
 			f.warn(host, pending,
 				"Check \"kubectl -n kube-system logs deployment/kubewright-approver\" for why it is not approved. "+
 					"Additional names and addresses of a host belong in its kubeletSANs. If the request is "+
@@ -47,7 +47,7 @@ func (v *seen) ofRequests(f *found, requests []kubeapi.RequestFound) {
 
 // whyPending returns the reason, if any, why the cluster file does not allow a request. A kubelet can request any name,
 // so the remedy never suggests granting a name that belongs to another host.
-func (v *seen) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why, remedy string) {
+func (v *statusData) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why, remedy string) {
 	name, node := strings.CutPrefix(r.User, "system:node:")
 	h := v.cluster.Host(name)
 	if r.Signer != servingSigner || !node || h == nil {
@@ -58,7 +58,7 @@ func (v *seen) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why
 	approved := sans.Approved(*h)
 	var lacking []string
 	for _, san := range r.SANs {
-		switch other := sans.Other(*h, san); {
+		switch other := sans.ConflictingOwner(*h, san); {
 		case slices.Contains(approved, san):
 		case other != "":
 			return fmt.Sprintf("it requests %q, which belongs to %s", san, other), deny

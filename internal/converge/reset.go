@@ -25,17 +25,17 @@ const resetStep = "reset"
 
 // ResettableHosts returns the names of the hosts that can be reset: those in the cluster file, and those that were
 // removed from it but are still in the inventory.
-func (s *Session) Known() []string {
+func (s *Session) ResettableHosts() []string {
 	var names []string
 	for _, h := range s.o.Cluster.Hosts {
 		names = append(names, h.Name)
 	}
-	return append(names, slices.Sorted(maps.Keys(s.remembered()))...)
+	return append(names, slices.Sorted(maps.Keys(s.formerHosts()))...)
 }
 
 // formerHosts returns the inventory entries of the hosts that are no longer in the cluster file, by name.
-func (s *Session) remembered() map[string]facts.InventoryHost {
-	hosts, _ := s.here()
+func (s *Session) formerHosts() map[string]facts.InventoryHost {
+	hosts, _ := s.fileHosts()
 	return notInFile(s.o.Cluster, hosts, nil)
 }
 
@@ -43,17 +43,17 @@ func (s *Session) remembered() map[string]facts.InventoryHost {
 // are no longer in the cluster file are then removed from the inventory. If ctx is canceled, the operations in progress
 // on the hosts are completed.
 func (s *Session) Reset(ctx context.Context, names []string) error {
-	return s.ended(ctx, s.resetAll(ctx, names))
+	return s.finalError(ctx, s.resetAll(ctx, names))
 }
 
 // Forget removes hosts that are no longer in the cluster file from the inventory, without connecting to them. It takes
 // the locks.
 func (s *Session) Forget(ctx context.Context, names []string) error {
-	return s.ended(ctx, func() error {
-		if err := s.lockAndLook(ctx); err != nil {
+	return s.finalError(ctx, func() error {
+		if err := s.lockAndGather(ctx); err != nil {
 			return err
 		}
-		left := s.remembered()
+		left := s.formerHosts()
 		for _, name := range names {
 			if _, ok := left[name]; !ok {
 				return fmt.Errorf(
@@ -67,7 +67,7 @@ func (s *Session) Forget(ctx context.Context, names []string) error {
 
 // lockAndGather takes the locks and gathers facts again, because another run may have changed the hosts before the
 // locks were taken.
-func (s *Session) lockAndLook(ctx context.Context) error {
+func (s *Session) lockAndGather(ctx context.Context) error {
 	err := s.Lock(ctx)
 	if few, ok := errors.AsType[*run.FewLocksError](err); ok {
 		return fmt.Errorf(
@@ -77,14 +77,14 @@ func (s *Session) lockAndLook(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.fleet.look(ctx)
+	return s.fleet.gatherFacts(ctx)
 }
 
 func (s *Session) resetAll(ctx context.Context, names []string) error {
-	if err := s.lockAndLook(ctx); err != nil {
+	if err := s.lockAndGather(ctx); err != nil {
 		return err
 	}
-	left := s.remembered()
+	left := s.formerHosts()
 	var gone []string
 	leave := func() {
 		for _, name := range gone {
@@ -108,20 +108,20 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 		}
 		gone = append(gone, name)
 		if s.fleet.members[name] == nil {
-			s.fleet.members[name] = newMember(hostOf(h))
+			s.fleet.members[name] = newMember(hostFromInventory(h))
 		}
 	}
 	// Connect to the former hosts too, because the facts of all hosts determine which cluster may be reset.
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	hosts, _ := s.Facts()
-	r := resetting{Session: s, named: names, left: left, hosts: hosts}
-	r.cluster, r.unclear = whose(s.o.Cluster, hosts, names)
+	r := resetRun{Session: s, named: names, left: left, hosts: hosts}
+	r.cluster, r.unclear = clusterToReset(s.o.Cluster, hosts, names)
 	if err := checkMountsForReset(s.o.Cluster, hosts, names); err != nil {
 		return err
 	}
-	if err := needed(s.o.Cluster, hosts, names); err != nil {
+	if err := checkSafeToReset(s.o.Cluster, hosts, names); err != nil {
 		return err
 	}
 
@@ -155,7 +155,7 @@ func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 	var list []run.Wait
 	for _, name := range names {
 		w := run.Wait{Step: plan.StepID{Host: name, Name: resetStep}, For: run.Slot,
-			Why: fmt.Sprintf("at most %d hosts are reset at a time", handshakes)}
+			Why: fmt.Sprintf("at most %d hosts are reset at a time", maxHandshakes)}
 		if coreHosts[name] {
 			w.Why = "hosts whose locks the run needs are reset last"
 		}
@@ -166,7 +166,7 @@ func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 
 // clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
 // nor the named hosts identify it, id is empty and unclear gives the reason.
-func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
+func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
 	id, problems := identify(c, hosts, "")
 	if id != "" {
 		called, of, coreHosts := "", 0, c.CoreHosts()
@@ -207,7 +207,7 @@ func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id,
 // checkSafeToReset refuses to reset hosts that the remaining cluster needs. These are hosts with an etcd member, which
 // would still count toward the quorum without its data, and the last hosts that have the cluster's keys. Resetting all
 // hosts in the file together is allowed, since that deletes the cluster.
-func needed(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+func checkSafeToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	all, formed := true, false
 	for _, h := range c.Hosts {
 		all = all && slices.Contains(names, h.Name)
@@ -217,16 +217,16 @@ func needed(c *cluster.Cluster, hosts map[string]facts.Host, names []string) err
 		return nil
 	}
 	for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
-		if err := neededOf(etcd, c, hosts, names); err != nil {
+		if err := checkNoMembers(etcd, c, hosts, names); err != nil {
 			return err
 		}
 	}
-	return lastKeys(c, hosts, names)
+	return checkKeysSurvive(c, hosts, names)
 }
 
 // checkKeysSurvive refuses to reset all reachable control planes that have the CA keys while etcd keeps running
 // elsewhere. Without the keys, encrypted data in etcd cannot be read and no certificate can be signed.
-func lastKeys(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+func checkKeysSurvive(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	var last []string
 	for name, f := range hosts {
 		if !f.Kubernetes.CAs[pki.Kubernetes].Key {
@@ -249,13 +249,13 @@ func lastKeys(c *cluster.Cluster, hosts map[string]facts.Host, names []string) e
 }
 
 // checkNoMembers refuses to reset hosts that have a member of the named etcd cluster.
-func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	var stay, leave, unproven []string
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		f, answered := hosts[name]
 		member, known := isMember(etcd, hosts, name)
 		switch {
-		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || known && !member || besideExternal(c, f):
+		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || known && !member || etcdBelongsToUser(c, f):
 		case c.Host(name) != nil:
 			stay = append(stay, name)
 		case member:
@@ -303,7 +303,7 @@ func isMember(etcd string, hosts map[string]facts.Host, name string) (member, kn
 }
 
 // resetRun holds the state of a reset in progress.
-type resetting struct {
+type resetRun struct {
 	*Session
 	named   []string
 	left    map[string]facts.InventoryHost
@@ -311,16 +311,16 @@ type resetting struct {
 	cluster string // ID of the cluster whose hosts may be reset; empty if none
 	unclear string
 
-	mu     sync.Mutex
-	said   bool // the interrupt has been reported
-	failed []error
-	done   map[string]bool
-	inHand map[string]*agent.Client
+	mu                sync.Mutex
+	interruptReported bool // the interrupt has been reported
+	failed            []error
+	done              map[string]bool
+	inProgress        map[string]*agent.Client
 }
 
 // each resets the named hosts for which chosen returns true. It fails only if it is interrupted; other errors are
 // collected in r.failed.
-func (r *resetting) each(ctx context.Context, chosen func(name string) bool) error {
+func (r *resetRun) each(ctx context.Context, chosen func(name string) bool) error {
 	var owned sync.WaitGroup
 	defer owned.Wait()
 	over := make(chan struct{})
@@ -361,31 +361,31 @@ func (r *resetting) each(ctx context.Context, chosen func(name string) bool) err
 }
 
 // interrupted tells all hosts in progress to stop after their current resource.
-func (r *resetting) interrupted(start func(func())) {
+func (r *resetRun) interrupted(start func(func())) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.said {
+	if r.interruptReported {
 		return
 	}
-	r.said = true
+	r.interruptReported = true
 	r.fleet.event(event.Event{Kind: event.RunInterrupted, Message: run.InterruptedMessage})
-	for _, c := range r.inHand {
+	for _, c := range r.inProgress {
 		start(c.Finish) // asynchronously, because an unresponsive host takes a long time
 	}
 }
 
-func (r *resetting) reset(ctx context.Context, m *member) error {
+func (r *resetRun) reset(ctx context.Context, m *member) error {
 	name, start := m.host.Name, time.Now()
 	r.fleet.event(event.Event{Kind: event.StepStarted, Host: name, Step: resetStep})
-	h, err := r.fleet.work(ctx, name)
+	h, err := r.fleet.lockedHost(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := m.hold(ctx); err != nil {
+	if err := m.acquire(ctx); err != nil {
 		return err
 	}
 	identity := m.facts.Identity
-	m.letGo()
+	m.release()
 	if err := r.mayReset(name, identity); err != nil {
 		return err
 	}
@@ -412,27 +412,27 @@ func (r *resetting) reset(ctx context.Context, m *member) error {
 }
 
 // begin records that a host's reset is in progress. It returns false if the reset was already interrupted.
-func (r *resetting) begin(ctx context.Context, name string, c *agent.Client) bool {
+func (r *resetRun) begin(ctx context.Context, name string, c *agent.Client) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ctx.Err() != nil {
 		return false
 	}
-	if r.inHand == nil {
-		r.inHand = map[string]*agent.Client{}
+	if r.inProgress == nil {
+		r.inProgress = map[string]*agent.Client{}
 	}
-	r.inHand[name] = c
+	r.inProgress[name] = c
 	return true
 }
 
-func (r *resetting) end(name string) {
+func (r *resetRun) end(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.inHand, name)
+	delete(r.inProgress, name)
 }
 
 // mayReset returns an error if the host belongs to another cluster or is not the machine that the inventory records.
-func (r *resetting) mayReset(name string, i facts.Identity) error {
+func (r *resetRun) mayReset(name string, i facts.Identity) error {
 	switch of := fmt.Sprintf("%s (%s)", i.ClusterName, i.Cluster); {
 	case i.Cluster == "" || r.cluster != "" && i.Cluster == r.cluster:
 	case r.unclear == "":
@@ -468,7 +468,7 @@ func (r *resetting) mayReset(name string, i facts.Identity) error {
 // forget removes hosts from the inventory on the control planes. It skips the control planes in reset, which must stay
 // empty.
 func (s *Session) forget(ctx context.Context, names, reset []string) error {
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	hosts, _ := s.Facts()
@@ -489,7 +489,7 @@ func (s *Session) forget(ctx context.Context, names, reset []string) error {
 		return c.Name != inventoryStep || !remembers(c.Host)
 	})
 	o := s.o.Run
-	o.Host, o.Events, o.Interrupt = s.fleet.work, s.o.Events, ctx.Done()
+	o.Host, o.Events, o.Interrupt = s.fleet.lockedHost, s.o.Events, ctx.Done()
 	result, err := run.Run(context.WithoutCancel(ctx), p, o)
 	switch {
 	case err != nil:

@@ -10,7 +10,7 @@ import (
 
 // called returns the facts of a host in the cluster with the given ID and name.
 func called(name, cluster, clusterName string) facts.Host {
-	f := of(name, cluster)
+	f := hostInCluster(name, cluster)
 	f.Identity.ClusterName = clusterName
 	return f
 }
@@ -24,21 +24,21 @@ func TestWhoseHostsAreReset(t *testing.T) {
 		id      string
 		unclear string
 	}{
-		{name: "core hosts agree", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
-			"w1": of("w1", "y")}, named: all, id: "x"},
+		{name: "core hosts agree", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "x"),
+			"w1": hostInCluster("w1", "y")}, named: all, id: "x"},
 		{name: "one core host, with a matching cluster name",
 			hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
-				"c2": of("c2", "")}, named: all, id: "x"},
-		{name: "one of them is foreign", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "")},
+				"c2": hostInCluster("c2", "")}, named: all, id: "x"},
+		{name: "one of them is foreign", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "")},
 			named:   all,
 			unclear: "only 1 of 3 control-plane and etcd hosts belong to it, and it is not called prod"},
-		{name: "core hosts are reset, a worker remains", hosts: map[string]facts.Host{"c1": of("c1", ""),
-			"c2": of("c2", ""), "c3": of("c3", ""), "w1": called("w1", "x", "prod")},
+		{name: "core hosts are reset, a worker remains", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""),
+			"c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""), "w1": called("w1", "x", "prod")},
 			named: all, id: "x", unclear: "no control-plane or etcd host of the cluster file belongs to one"},
-		{name: "core hosts have no ID, a worker is foreign", hosts: map[string]facts.Host{"c1": of("c1", ""),
-			"c2": of("c2", ""), "c3": of("c3", ""), "w1": of("w1", "y")},
+		{name: "core hosts have no ID, a worker is foreign", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""),
+			"c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""), "w1": hostInCluster("w1", "y")},
 			named: all, unclear: "no control-plane or etcd host of the cluster file belongs to one"},
-		{name: "core hosts have no ID, workers differ", hosts: map[string]facts.Host{"c1": of("c1", ""),
+		{name: "core hosts have no ID, workers differ", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""),
 			"w1": called("w1", "x", "prod"), "w2": called("w2", "y", "prod")},
 			named: all, unclear: "the hosts named belong to different clusters"},
 		{name: "hosts that are not named do not count", hosts: map[string]facts.Host{"w1": called("w1", "x", "prod"),
@@ -48,10 +48,10 @@ func TestWhoseHostsAreReset(t *testing.T) {
 			"c2": called("c2", "y", "prod"), "c3": called("c3", "x", "prod")}, named: all,
 			unclear: "belong to different clusters"},
 		{name: "core hosts disagree, one is named", hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
-			"c2": of("c2", "y")}, named: []string{"c2"},
+			"c2": hostInCluster("c2", "y")}, named: []string{"c2"},
 			unclear: "belong to different clusters: c1 is of x; c2 is of y"},
 	} {
-		id, unclear := whose(model(t), c.hosts, c.named)
+		id, unclear := clusterToReset(model(t), c.hosts, c.named)
 		if id != c.id || (unclear == "") != (c.unclear == "") || !strings.Contains(unclear, c.unclear) {
 			t.Errorf("%s: %q, %q", c.name, id, unclear)
 		}
@@ -61,28 +61,28 @@ func TestWhoseHostsAreReset(t *testing.T) {
 func TestWhatMayBeReset(t *testing.T) {
 	left := map[string]facts.InventoryHost{"old": {Name: "old", Address: "10.0.0.9", Machine: "machine of old"},
 		"unseen": {Name: "unseen", Address: "10.0.0.4"}}
-	hosts := map[string]facts.Host{"w1": of("w1", "x")}
+	hosts := map[string]facts.Host{"w1": hostInCluster("w1", "x")}
 	for _, c := range []struct {
 		name, cluster, unclear string
 		i                      facts.Identity
 		want                   string
 	}{
-		{name: "w1", cluster: "x", i: of("w1", "x").Identity},
-		{name: "w1", cluster: "x", i: of("w1", "").Identity},
-		{name: "w1", cluster: "x", i: of("w1", "y").Identity,
+		{name: "w1", cluster: "x", i: hostInCluster("w1", "x").Identity},
+		{name: "w1", cluster: "x", i: hostInCluster("w1", "").Identity},
+		{name: "w1", cluster: "x", i: hostInCluster("w1", "y").Identity,
 			want: "w1 belongs to another cluster, called y (y), and is left as it is"},
-		{name: "w1", unclear: "nobody knows", i: of("w1", "x").Identity,
+		{name: "w1", unclear: "nobody knows", i: hostInCluster("w1", "x").Identity,
 			want: "is not clear: nobody knows; it is left as it is. Bring back"},
-		{name: "w1", unclear: "nobody knows", i: of("w1", "").Identity},
-		{name: "w1", cluster: "x", unclear: "nobody knows", i: of("w1", "x").Identity},
-		{name: "old", cluster: "x", i: of("old", "x").Identity},
-		{name: "old", cluster: "x", i: of("other", "x").Identity,
+		{name: "w1", unclear: "nobody knows", i: hostInCluster("w1", "").Identity},
+		{name: "w1", cluster: "x", unclear: "nobody knows", i: hostInCluster("w1", "x").Identity},
+		{name: "old", cluster: "x", i: hostInCluster("old", "x").Identity},
+		{name: "old", cluster: "x", i: hostInCluster("other", "x").Identity,
 			want: "the machine that answers at 10.0.0.9 is not the old that left the cluster file"},
-		{name: "unseen", cluster: "x", i: of("unseen", "x").Identity},
-		{name: "unseen", cluster: "x", i: of("w1", "x").Identity,
+		{name: "unseen", cluster: "x", i: hostInCluster("unseen", "x").Identity},
+		{name: "unseen", cluster: "x", i: hostInCluster("w1", "x").Identity,
 			want: "the machine that answers at 10.0.0.4 is w1 by now"},
 	} {
-		r := resetting{Session: &Session{o: Options{Cluster: model(t)}}, named: []string{c.name}, left: left,
+		r := resetRun{Session: &Session{o: Options{Cluster: model(t)}}, named: []string{c.name}, left: left,
 			hosts: hosts, cluster: c.cluster, unclear: c.unclear}
 		err := r.mayReset(c.name, c.i)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -96,7 +96,7 @@ func TestWhoIsNeeded(t *testing.T) {
 	ids := map[string]string{"c1": "a", "c2": "b", "c3": "c", "old": "d"}
 	// runningHosts returns a host whose member lists the members of the given hosts.
 	runningHosts := func(name string, quorum bool, members ...string) facts.Host {
-		f := of(name, "x")
+		f := hostInCluster(name, "x")
 		f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true, ID: ids[name],
 			Quorum: quorum}}
 		for _, m := range members {
@@ -113,9 +113,9 @@ func TestWhoIsNeeded(t *testing.T) {
 	begun := runningHosts("c3", false, "c1", "c2", "c3")
 	begun.Kubernetes.Formed = false
 	three := []string{"c1", "c2", "c3"}
-	plane := of("c1", "x")
+	plane := hostInCluster("c1", "x")
 	plane.Kubernetes = facts.Kubernetes{Formed: true, CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
-	events := of("c3", "x")
+	events := hostInCluster("c3", "x")
 	events.Kubernetes = facts.Kubernetes{Formed: true, Events: runningHosts("c3", true, three...).Kubernetes.Etcd}
 	c1, c2, c3 := runningHosts("c1", true, three...), runningHosts("c2", true, three...),
 		runningHosts("c3", true, three...)
@@ -125,11 +125,11 @@ func TestWhoIsNeeded(t *testing.T) {
 		named []string
 		want  string
 	}{
-		{name: "a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": of("w1", "x")},
+		{name: "a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": hostInCluster("w1", "x")},
 			named: []string{"w1"}},
 		{name: "a member", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3}, named: []string{"c3"},
 			want: "c3: carries a member of etcd"},
-		{name: "a member and a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": of("w1", "x")},
+		{name: "a member and a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": hostInCluster("w1", "x")},
 			named: []string{"w1", "c3"}, want: "c3: carries a member of etcd"},
 		{name: "all members, but not all hosts", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3},
 			named: three, want: "c1, c2, c3: carries a member"},
@@ -141,7 +141,7 @@ func TestWhoIsNeeded(t *testing.T) {
 			named: []string{"c3"}, want: "c3: carries a member of etcd-events"},
 		{name: "all hosts", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3},
 			named: []string{"c3", "w2", "c1", "w1", "c2"}},
-		{name: "a cluster that was never bootstrapped", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c3": begun},
+		{name: "a cluster that was never bootstrapped", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c3": begun},
 			named: []string{"c3"}},
 		{name: "the member has no data", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": empty},
 			named: []string{"c3"}},
@@ -166,7 +166,7 @@ func TestWhoIsNeeded(t *testing.T) {
 		{name: "removed from the file, no quorum", hosts: map[string]facts.Host{"c1": unreachable(c1),
 			"old": runningHosts("old", false, "c1", "old")}, named: []string{"old"}, want: "no quorum can confirm"},
 	} {
-		err := needed(model(t), c.hosts, c.named)
+		err := checkSafeToReset(model(t), c.hosts, c.named)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.name, err)
 		}

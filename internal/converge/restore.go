@@ -33,7 +33,7 @@ import (
 )
 
 // RestorePreview describes the effects of a restore.
-type Restoration struct {
+type RestorePreview struct {
 	Backup backup.Info
 	// Ends lists the hosts whose control plane and etcd are stopped, and whose etcd data is moved aside.
 	Ends []string
@@ -57,18 +57,18 @@ type Restoration struct {
 // from a control plane is used. ask is called with the effects before anything is stopped. An interrupted restore
 // resumes when it is run again.
 func (s *Session) Restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
-	ask func(Restoration) error) error {
-	return s.ended(ctx, s.restore(ctx, b, file, keys, ask))
+	ask func(RestorePreview) error) error {
+	return s.finalError(ctx, s.restore(ctx, b, file, keys, ask))
 }
 
 func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
-	ask func(Restoration) error) error {
+	ask func(RestorePreview) error) error {
 	if s.o.Cluster.Etcd.External.Wanted() {
 		return errors.New(
 			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers " +
 				"are stopped")
 	}
-	_, missing := s.here()
+	_, missing := s.fileHosts()
 	for _, h := range s.o.Cluster.CoreHosts() {
 		if why := missing[h.Name]; why != "" {
 			return fmt.Errorf(
@@ -79,17 +79,17 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	if err := s.Lock(ctx); err != nil {
 		return err
 	}
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.meet(ctx); err != nil { // hosts that were removed from the cluster file may still have members
+	if err := s.connectDeparting(ctx); err != nil { // hosts that were removed from the cluster file may still have members
 		return err
 	}
 	a, err := s.openBackup(ctx, file, keys)
 	if err != nil {
 		return err
 	}
-	if err := s.fits(a, b); err != nil {
+	if err := s.checkBackupMatches(a, b); err != nil {
 		return err
 	}
 	r, err := s.prepareRestore(ctx, a, file)
@@ -99,7 +99,7 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	if err := ask(r); err != nil {
 		return err
 	}
-	err = s.goBack(ctx, b, r)
+	err = s.runRestore(ctx, b, r)
 	if err != nil && !errors.Is(err, ErrInterrupted) {
 		return fmt.Errorf(
 			"%w\nFix this, then run the same command again before anything else; it resumes where it stopped", err)
@@ -109,9 +109,9 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 
 // checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file
 // describes.
-func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
+func (s *Session) checkBackupMatches(a *backup.Archive, b *bundle.Bundle) error {
 	c := s.o.Cluster
-	hosts, _ := s.here()
+	hosts, _ := s.fileHosts()
 	switch older := semver.Compare(semver.MajorMinor(b.Kubernetes), semver.MajorMinor(a.Kubernetes)); {
 	case a.Cluster != c.Name:
 		return fmt.Errorf("the backup is from cluster %s, but the cluster file describes %s", a.Cluster, c.Name)
@@ -125,7 +125,7 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 			"the backup has the Service CIDR %s, but the cluster file has %s; the Service CIDR cannot be changed",
 			a.Services, strings.Join(c.Network.ServiceRanges, ","))
 	}
-	keys := s.keys.record.see(c, hosts)
+	keys := s.keys.record.observe(c, hosts)
 	for name, f := range hosts {
 		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
 			return fmt.Errorf(
@@ -147,18 +147,18 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 
 // prepareRestore copies the backup to all control-plane and etcd hosts and determines the effects of the restore. It
 // does not touch anything that is running.
-func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file string) (Restoration, error) {
-	r := Restoration{Backup: a.Info}
+func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file string) (RestorePreview, error) {
+	r := RestorePreview{Backup: a.Info}
 	i, err := os.Stat(file)
 	if err != nil {
 		return r, err
 	}
-	if r.Backup.Digest, err = backup.DigestOf(file); err != nil {
+	if r.Backup.Digest, err = backup.FileDigest(file); err != nil {
 		return r, err
 	}
 	r.Backup.Size = i.Size()
-	s.blobs.file(r.Backup.Digest, file)
-	hosts, _ := s.here()
+	s.blobs.addFile(r.Backup.Digest, file)
+	hosts, _ := s.fileHosts()
 	s.restoring = &component.Restore{Backup: etcdmember.BackupFetched{
 		Name: a.Name, Digest: r.Backup.Digest, Size: r.Backup.Size, State: a.State, DataDir: s.o.Cluster.Etcd.DataDir,
 		Kept: s.o.Cluster.Backup.Directory + "/" + a.Name + ".backup",
@@ -176,9 +176,9 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 		if s.restoring.ID, err = newID(); err != nil {
 			return r, err
 		}
-		s.restoring.Bump = bump(a.Revision, time.Now())
+		s.restoring.Bump = revisionBump(a.Revision, time.Now())
 	}
-	in, err := s.unblocked(ctx) // find blockers now, not after everything has been stopped
+	in, err := s.unblockedSteps(ctx) // find blockers now, not after everything has been stopped
 	if err != nil {
 		return r, err
 	}
@@ -193,15 +193,15 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 	if err := s.runSteps(ctx, fetch); err != nil {
 		return r, fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 	}
-	for _, step := range s.endingSteps() {
+	for _, step := range s.stopSteps() {
 		if !slices.Contains(r.Ends, step.Host) {
 			r.Ends = append(r.Ends, step.Host)
 		}
 	}
-	then := inventoryOf(a)
+	then := backupInventory(a)
 	r.Old = oldHosts(s.o.Cluster.Cluster, then)
 	for _, h := range then.Hosts {
-		s.then = append(s.then, h.Name)
+		s.backupHosts = append(s.backupHosts, h.Name)
 	}
 	if len(r.Ends) > 0 && !r.Again {
 		d, err := s.compare(ctx)
@@ -213,24 +213,26 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 }
 
 // minRevisionBump is the value that etcd's recovery guide suggests for a week of heavy writes.
-const leastBump = 1_000_000_000
+const minRevisionBump = 1_000_000_000
 
 // revisionBump returns the amount by which to raise etcd's revision so that it reaches the current Unix time in
 // milliseconds. No cluster sustains a thousand writes per second, so the result exceeds every earlier revision, even
 // after previous restores. Watchers then notice that their caches are stale, and relist.
-func bump(revision int64, now time.Time) int64 { return max(leastBump, now.UnixMilli()-revision) }
+func revisionBump(revision int64, now time.Time) int64 {
+	return max(minRevisionBump, now.UnixMilli()-revision)
+}
 
 // compare compares the backup with the cluster's current objects, on the first control plane that is able to.
 func (s *Session) compare(ctx context.Context) (d backup.Difference, err error) {
-	err = s.backupOf(ctx, s.planes(), func(client *agent.Client, _ func(string)) (err error) {
-		d, err = client.CompareBackup(ctx, s.restoring.Backup.Path(), s.keys.opens)
+	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(), func(client *agent.Client, _ func(string)) (err error) {
+		d, err = client.CompareBackup(ctx, s.restoring.Backup.Path(), s.keys.backupFileKey)
 		return err
 	})
 	return d, err
 }
 
 // backupInventory returns the inventory stored in a backup, or an empty one if there is none.
-func inventoryOf(a *backup.Archive) (i facts.Inventory) {
+func backupInventory(a *backup.Archive) (i facts.Inventory) {
 	_ = json.Unmarshal(a.Files[agent.InventoryFile].Content, &i)
 	return i
 }
@@ -251,11 +253,11 @@ const restoreBegins = "restore begins"
 
 // stopSteps returns steps that stop the control planes and then the etcd members that do not have the restored data
 // yet.
-func (s *Session) endingSteps() []plan.Step {
-	hosts, _ := s.here()
-	c := complete(s.o.Cluster, hosts)
+func (s *Session) stopSteps() []plan.Step {
+	hosts, _ := s.fileHosts()
+	c := withInternalAddresses(s.o.Cluster, hosts)
 	id, _ := identify(c, hosts, s.fresh)
-	every := component.Context{Hosts: hosts, Leaving: s.leavers(id)}.Every()
+	every := component.Context{Hosts: hosts, Leaving: s.leavers(id)}.AllFacts()
 	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
 		return hosts[h.Name].Kubernetes.Etcd.Restored != s.restoring.ID
 	}) {
@@ -290,15 +292,15 @@ func (s *Session) endingSteps() []plan.Step {
 }
 
 // runRestore performs the restore in stages. Each stage is planned from the state of the hosts at that point.
-func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) error {
-	if err := s.runSteps(ctx, append(s.beginningSteps(r), s.endingSteps()...)); err != nil {
+func (s *Session) runRestore(ctx context.Context, b *bundle.Bundle, r RestorePreview) error {
+	if err := s.runSteps(ctx, append(s.markRestoreSteps(r), s.stopSteps()...)); err != nil {
 		return err
 	}
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	// Start only etcd and the API servers. Controllers would act on obsolete state.
-	in, err := s.unblocked(ctx)
+	in, err := s.unblockedSteps(ctx)
 	if err != nil {
 		return err
 	}
@@ -306,13 +308,13 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
 		serve = append(serve, plan.StepID{Host: h.Name, Name: controlplane.Step})
 	}
-	if err := s.runSteps(ctx, closure(in.Steps, serve)); err != nil {
+	if err := s.runSteps(ctx, withPrerequisites(in.Steps, serve)); err != nil {
 		return err
 	}
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.putRight(ctx); err != nil {
+	if err := s.pruneStaleState(ctx); err != nil {
 		return err
 	}
 	s.restoring, s.restored = nil, &component.Restored{ID: s.restoring.ID, Backup: r.Backup.Time, At: time.Now()}
@@ -320,8 +322,8 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 }
 
 // unblockedSteps returns all steps of the restored cluster, or an error if any finding blocks them.
-func (s *Session) unblocked(ctx context.Context) (plan.Input, error) {
-	hosts, _ := s.here()
+func (s *Session) unblockedSteps(ctx context.Context) (plan.Input, error) {
+	hosts, _ := s.fileHosts()
 	in, err := s.steps(ctx, hosts)
 	if err != nil {
 		return in, err
@@ -336,7 +338,7 @@ func (s *Session) unblocked(ctx context.Context) (plan.Input, error) {
 }
 
 // markRestoreSteps returns steps that record on the hosts that a restore is in progress.
-func (s *Session) beginningSteps(r Restoration) []plan.Step {
+func (s *Session) markRestoreSteps(r RestorePreview) []plan.Step {
 	// Marshaling these plain values cannot fail.
 	content, _ := json.Marshal(facts.Restoring{ID: s.restoring.ID, Backup: r.Backup.Name, Digest: r.Backup.Digest,
 		Bump: s.restoring.Bump})
@@ -350,7 +352,7 @@ func (s *Session) beginningSteps(r Restoration) []plan.Step {
 
 // Interrupted returns the name of the backup whose restore has started but not finished, or "" if there is none.
 func (s *Session) Interrupted() string {
-	hosts, _ := s.here()
+	hosts, _ := s.fileHosts()
 	for _, h := range s.o.Cluster.CoreHosts() {
 		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
 			return r.Backup
@@ -362,18 +364,18 @@ func (s *Session) Interrupted() string {
 // pruneStaleState deletes obsolete Nodes, which controllers would otherwise wait for, and resets the status of
 // Kubewright's own workloads. It keeps Nodes that were joined by other means: their kubelets are running and would not
 // register again until restarted.
-func (s *Session) putRight(ctx context.Context) error {
+func (s *Session) pruneStaleState(ctx context.Context) error {
 	nodes, err := s.Nodes(ctx)
 	if err != nil {
 		return err
 	}
-	hosts, _ := s.here()
-	c := complete(s.o.Cluster, hosts)
+	hosts, _ := s.fileHosts()
+	c := withInternalAddresses(s.o.Cluster, hosts)
 	executor := executor(c, hosts)
 	api := kubeapi.API{Servers: c.APIServers(executor)}
 	var steps []plan.Step
 	for _, n := range nodes {
-		if h := c.Host(n.Name); h == nil && slices.Contains(s.then, n.Name) || h != nil && !c.IsNode(*h) {
+		if h := c.Host(n.Name); h == nil && slices.Contains(s.backupHosts, n.Name) || h != nil && !c.IsNode(*h) {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
 				Resources: []resource.Resource{kubeapi.NodeAbsent{API: api, Name: n.Name}}})
 		}
@@ -407,7 +409,7 @@ func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	if len(steps) == 0 {
 		return nil
 	}
-	s.keys.take(steps)
+	s.keys.authorize(steps)
 	for try := 1; ; try++ {
 		p, err := s.planSteps(ctx, steps)
 		if err != nil || p.Empty() {
@@ -421,7 +423,7 @@ func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 
 // withPrerequisites returns the given steps and all steps that they depend on. It clears their groups, because nothing
 // is running that could be disrupted.
-func closure(all []plan.Step, these []plan.StepID) []plan.Step {
+func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
 	wanted := map[plan.StepID]bool{}
 	byID := map[plan.StepID]plan.Step{}
 	for _, s := range all {

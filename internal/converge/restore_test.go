@@ -20,14 +20,14 @@ func TestBump(t *testing.T) {
 		if of == 0 {
 			revision = latest
 		}
-		restored := revision + bump(revision, now)
+		restored := revision + revisionBump(revision, now)
 		if restored <= latest {
 			t.Errorf("a backup at revision %d is restored as %d, but the cluster had already reached %d", revision,
 				restored, latest)
 		}
 		latest = restored + 50_000 // written within a minute
 	}
-	if got := bump(7, time.Unix(0, 0)); got != leastBump {
+	if got := revisionBump(7, time.Unix(0, 0)); got != minRevisionBump {
 		t.Errorf("with a wrong clock, the revision is raised by %d", got)
 	}
 }
@@ -41,7 +41,7 @@ func TestClosure(t *testing.T) {
 		return s
 	}
 	var names []string
-	for _, s := range closure([]plan.Step{step("a"), step("b", "a"), step("addon", "api"), step("api", "b", "c"),
+	for _, s := range withPrerequisites([]plan.Step{step("a"), step("b", "a"), step("addon", "api"), step("api", "b", "c"),
 		step("c", "a")}, []plan.StepID{{Host: "m1", Name: "api"}}) {
 		if names = append(names, s.Name); s.Group != "" {
 			t.Errorf("%s is still in group %s", s.Name, s.Group)
@@ -58,7 +58,7 @@ func TestInterruptedRestore(t *testing.T) {
 	f := w.hosts["cp2"]
 	f.Kubernetes.Restoring = &facts.Restoring{ID: "1", Backup: "prod-1"}
 	w.hosts["cp2"] = f
-	w.down()
+	w.stopAPI()
 	s := w.look()
 	if s.Healthy || len(s.Findings) != 1 ||
 		!strings.Contains(s.Findings[0].Message, "from the backup prod-1 was interrupted") {

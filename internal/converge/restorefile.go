@@ -38,20 +38,20 @@ func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFi
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	s.warnOfBackup(warning)
-	s.keys.opens, s.keys.saved = fileKey, map[string][]byte{}
+	s.warnAboutBackup(warning)
+	s.keys.backupFileKey, s.keys.backupFiles = fileKey, map[string][]byte{}
 	for path, saved := range a.Files {
-		s.keys.saved[path] = saved.Content
+		s.keys.backupFiles[path] = saved.Content
 	}
-	hosts, _ := s.here()
-	return a, s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.saved)
+	hosts, _ := s.fileHosts()
+	return a, s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.backupFiles)
 }
 
 // withClusterKey adds the signer from the first control plane that has the cluster's backup key. That key also decrypts
 // the backup if the user gave none.
 func (s *Session) withClusterKey(ctx context.Context, keys backup.KeyFile) (backup.KeyFile, error) {
-	hosts, _ := s.here()
-	for _, name := range s.planes() {
+	hosts, _ := s.fileHosts()
+	for _, name := range s.reachableControlPlanes() {
 		if hosts[name].Kubernetes.Shared[credential.BackupKey] == "" {
 			continue
 		}

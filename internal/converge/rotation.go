@@ -29,11 +29,11 @@ type rotations struct {
 }
 
 // observeKeys determines the cluster's keys and the rotation moves of this round.
-func (s *Session) seeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
-	keys, problems := s.keys.see(w.Cluster, w.Hosts)
+func (s *Session) observeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
+	keys, problems := s.keys.observe(w.Cluster, w.Hosts)
 	r := rotations{w.Cluster, w.Hosts, w.Leaving, keys, w.Cluster.WantedKeys(), time.Now(), nil}
 	if w.running() && w.Restore == nil {
-		r.found, _ = s.askFor(ctx, r.reports(), holdersTime) // a host that fails to report blocks the move
+		r.found, _ = s.collectReports(ctx, r.reports(), holdersTime) // a host that fails to report blocks the move
 		var said []plan.Finding
 		keys.Moves, said = r.moves()
 		keys.Urgent, problems = r.urgent(), append(problems, said...)
@@ -48,14 +48,14 @@ func (s *Session) seeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
 
 // urgentRotationAdvanced reports whether the rotation of a distrusted key has advanced a stage. The run then continues
 // even though steps failed.
-func (s *Session) pressesOn(ctx context.Context) bool {
+func (s *Session) urgentRotationAdvanced(ctx context.Context) bool {
 	serial := func() int {
-		hosts, _ := s.here()
+		hosts, _ := s.fileHosts()
 		state, _ := keyState(s.o.Cluster, hosts)
 		return state.Serial
 	}
 	before := serial()
-	return s.urgent && s.fleet.look(ctx) == nil && serial() > before
+	return s.urgent && s.fleet.gatherFacts(ctx) == nil && serial() > before
 }
 
 // urgent reports whether a distrusted key is being replaced.
@@ -67,31 +67,31 @@ func (r rotations) urgent() bool {
 }
 
 // moves returns the rotation moves to make once this round's steps are done, and findings about the keys.
-func (r rotations) moves() (moves []rotation.Move, said []plan.Finding) {
+func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
 		if !wanted {
-			said = append(said, r.atRest(name)...)
+			findings = append(findings, r.idleKeyFindings(name)...)
 			continue
 		}
-		hinders := r.refusals(m)
-		if hinders == nil {
-			hinders = r.waits(m)
+		blocked := r.refusals(m)
+		if blocked == nil {
+			blocked = r.blockers(m)
 		}
-		if said = append(said, hinders...); hinders == nil {
-			moves, said = append(moves, m), append(said, r.announce(m)...)
+		if findings = append(findings, blocked...); blocked == nil {
+			moves, findings = append(moves, m), append(findings, r.announce(m)...)
 		}
 	}
 	// Make no move until all control planes have the current record.
 	if state, at := keyState(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
 		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
-		return nil, said
+		return nil, findings
 	}
 	// the other moves need a healthy cluster
 	if slices.ContainsFunc(moves, func(m rotation.Move) bool { return m.Expired }) {
 		moves = slices.DeleteFunc(moves, func(m rotation.Move) bool { return !m.Expired })
 	}
-	return moves, said
+	return moves, findings
 }
 
 // next returns the next move for a key, and whether there is one.

@@ -29,17 +29,17 @@ import (
 )
 
 // keyCluster is a cluster of in-memory machines that hold keys and certificates but run no services.
-type keyed struct {
+type keyCluster struct {
 	*testing.T
-	cluster *cluster.Cluster
-	envs    map[string]*resource.Env
-	off     []string
-	formed  bool
-	said    string // findings of the last round
+	cluster  *cluster.Cluster
+	envs     map[string]*resource.Env
+	off      []string
+	formed   bool
+	findings string // findings of the last round
 }
 
-func newKeyed(t *testing.T, more string) *keyed {
-	k := &keyed{T: t, envs: map[string]*resource.Env{}}
+func newKeyCluster(t *testing.T, more string) *keyCluster {
+	k := &keyCluster{T: t, envs: map[string]*resource.Env{}}
 	k.wants(more)
 	for _, h := range k.cluster.Hosts {
 		k.envs[h.Name] = fake.New(h.Name, &fake.Contents{}).Env(nil)
@@ -49,34 +49,34 @@ func newKeyed(t *testing.T, more string) *keyed {
 	return k
 }
 
-func (k *keyed) wants(more string) {
+func (k *keyCluster) wants(more string) {
 	k.cluster = ringCluster(k.T, more)
 	for i, h := range k.cluster.Hosts {
 		k.cluster.Hosts[i].InternalAddresses = []string{h.Address}
 	}
 }
 
-func (k *keyed) must(err error) {
+func (k *keyCluster) must(err error) {
 	k.Helper()
 	if err != nil {
 		k.Fatal(err)
 	}
 }
 
-func (k *keyed) read(host, path string) []byte {
-	content, err := resource.ReadIfThere(k.envs[host], path)
+func (k *keyCluster) read(host, path string) []byte {
+	content, err := resource.ReadIfExists(k.envs[host], path)
 	k.must(err)
 	return content
 }
 
-func (k *keyed) state() rotation.State {
+func (k *keyCluster) state() rotation.State {
 	record, err := rotation.Parse(k.read("cp1", rotation.RecordPath))
 	k.must(err)
 	return record.State
 }
 
 // look returns the facts and shared files as the agents would report them.
-func (k *keyed) look() (map[string]facts.Host, machines) {
+func (k *keyCluster) look() (map[string]facts.Host, machines) {
 	hosts, held := map[string]facts.Host{}, machines{}
 	for _, h := range k.cluster.Hosts {
 		if slices.Contains(k.off, h.Name) {
@@ -89,7 +89,7 @@ func (k *keyed) look() (map[string]facts.Host, machines) {
 		record, err := rotation.Parse(has[rotation.RecordPath])
 		k.must(err)
 		f := debian(h)
-		f.Kubernetes = having(has).Kubernetes
+		f.Kubernetes = factsWithKeys(has).Kubernetes
 		f.Kubernetes.Keys = record.State
 		if provider, resources, err := pki.Encryption(has[rotation.EncryptionConfig]); err == nil {
 			f.Kubernetes.Settings = map[string]string{facts.EncryptionProvider: provider,
@@ -105,16 +105,16 @@ func (k *keyed) look() (map[string]facts.Host, machines) {
 
 // round runs one round as a new process would, taking the steps in any order that their conditions allow. If chance is
 // not nil, the order is random and the process may be killed partway. round reports whether it changed anything.
-func (k *keyed) round(chance *rand.Rand) (changed bool) {
+func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 	hosts, held := k.look()
 	ring := newKeyring(held.fetch)
-	keys, said := ring.see(k.cluster, hosts)
+	keys, said := ring.observe(k.cluster, hosts)
 	r := rotations{cluster: k.cluster, hosts: hosts, keys: keys, wanted: k.cluster.WantedKeys(), now: time.Now()}
 	if k.formed {
 		moves, more := r.moves()
 		keys.Moves, said = moves, append(said, more...)
 	}
-	if k.said = fmt.Sprint(said); blocking(said) != nil {
+	if k.findings = fmt.Sprint(said); blocking(said) != nil {
 		return false
 	}
 	ring.record.plan(keys.Moves, r.wanted)
@@ -122,7 +122,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 		Keys: func() (Keys, []plan.Finding) { return keys, nil }})
 	steps = addPlaceholders(steps, hosts)
 	k.must(plan.Check(steps, groups(k.cluster)))
-	ring.take(steps)
+	ring.authorize(steps)
 	done := map[plan.StepID]bool{}
 	for range steps {
 		if chance != nil {
@@ -140,7 +140,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 				continue
 			}
 			if changed = true; chance != nil {
-				k.workTogether()
+				k.checkCompatible()
 				if chance.IntN(6) == 0 {
 					return true
 				}
@@ -151,7 +151,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 }
 
 // apply applies a resource if it is a key or a certificate, and reports whether that changed it.
-func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
+func (k *keyCluster) apply(ring *keyring, host string, r resource.Resource) bool {
 	switch r.(type) {
 	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord, credential.NoCAKey:
 	default:
@@ -169,10 +169,10 @@ func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
 	return len(r.Diff(before)) > 0
 }
 
-func (k *keyed) settle(chance *rand.Rand) {
+func (k *keyCluster) settle(chance *rand.Rand) {
 	for rounds := 0; k.round(chance); rounds++ {
 		if rounds > 200 {
-			k.Fatal("the rotation does not finish: ", k.said)
+			k.Fatal("the rotation does not finish: ", k.findings)
 		}
 	}
 }
@@ -199,7 +199,7 @@ func leaves() map[rotation.Name]string {
 }
 
 // checkCompatible checks that every host accepts what any control plane presents, signs or encrypts.
-func (k *keyed) workTogether() {
+func (k *keyCluster) checkCompatible() {
 	for _, by := range []string{"cp1", "cp2", "cp3"} {
 		public, err := pki.PublicKeyOf(k.read(by, rotation.ServiceAccountKey))
 		k.must(err)
@@ -228,7 +228,7 @@ func allOf(generation int) string {
 
 func TestRotationsKilledAnywhere(t *testing.T) {
 	for seed := range uint64(2) {
-		k, chance := newKeyed(t, ""), rand.New(rand.NewPCG(seed, 0))
+		k, chance := newKeyCluster(t, ""), rand.New(rand.NewPCG(seed, 0))
 		k.off = []string{"w2"} // w2 misses two generations
 		for _, generation := range []int{2, 3} {
 			_, before := k.look()
@@ -240,7 +240,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 			k.settle(chance)
 			for name, leaf := range shown {
 				if accepts(k.read("cp2", name.Path()), leaf) {
-					t.Errorf("seed %d: the old certificate from %s is still accepted: %s", seed, name, k.said)
+					t.Errorf("seed %d: the old certificate from %s is still accepted: %s", seed, name, k.findings)
 				}
 			}
 			record, err := rotation.Parse(k.read("cp3", rotation.RecordPath))
@@ -282,14 +282,14 @@ func TestHowFarRotationsGo(t *testing.T) {
 			rotation.Encryption, "1 done", "[]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			k := newKeyed(t, c.before)
+			k := newKeyCluster(t, c.before)
 			k.wants(c.after)
 			k.off = []string{c.off}
 			k.settle(nil)
 			key := k.state().Key(c.key)
 			ends := strings.TrimSpace(fmt.Sprint(key.Generation, " ", key.Stage, " ", strings.Join(key.Resources, ",")))
-			if ends != c.ends || !strings.Contains(k.said, c.says) {
-				t.Errorf("the rotation stops at %q with findings %s", ends, k.said)
+			if ends != c.ends || !strings.Contains(k.findings, c.says) {
+				t.Errorf("the rotation stops at %q with findings %s", ends, k.findings)
 			}
 		})
 	}
@@ -297,7 +297,7 @@ func TestHowFarRotationsGo(t *testing.T) {
 
 // A manually added key may be the only one that can decrypt some objects.
 func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
-	k := newKeyed(t, "")
+	k := newKeyCluster(t, "")
 	k.wants("encryption: {generation: 2}")
 	k.settle(nil)
 	const byHand = "resources: [{resources: [secrets], providers: [{kms: {name: vault}}]}]"
@@ -309,16 +309,16 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 		"{generation: 3}": "written by hand"} {
 		k.wants("encryption: " + file)
 		hosts, _ := k.look()
-		if k.round(nil) || !strings.Contains(k.said, says) || !encrypts(k.cluster, hosts, k.state(), nil) {
-			t.Errorf("%s changes the file, or has the wrong findings: %s", file, k.said)
+		if k.round(nil) || !strings.Contains(k.findings, says) || !encrypts(k.cluster, hosts, k.state(), nil) {
+			t.Errorf("%s changes the file, or has the wrong findings: %s", file, k.findings)
 		}
 	}
 	same, held := k.look()
 	for _, onto := range []map[string]facts.Host{same, {"cp1": {}, "cp2": {}, "cp3": {}}} {
 		ring := newKeyring(held.fetch)
-		ring.saved = held["cp1"]
-		k.must(ring.record.restore(t.Context(), k.cluster, onto, ring.saved))
-		keys, said := ring.see(k.cluster, onto)
+		ring.backupFiles = held["cp1"]
+		k.must(ring.record.restore(t.Context(), k.cluster, onto, ring.backupFiles))
+		keys, said := ring.observe(k.cluster, onto)
 		if keys.Shared[rotation.EncryptionConfig] != resource.DigestOf([]byte(byHand)) || len(said) > 0 {
 			t.Errorf("a restore onto %d hosts loses the file, or has findings: %v", len(onto), said)
 		}
@@ -331,8 +331,8 @@ func TestWhoIsBehind(t *testing.T) {
 		return kubeapi.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
 			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
 	}
-	r := rotations{cluster: newKeyed(t, "").cluster, now: now}
-	got := r.behind([]kubeapi.CredentialUse{
+	r := rotations{cluster: newKeyCluster(t, "").cluster, now: now}
+	got := r.staleClients([]kubeapi.CredentialUse{
 		use("a", "idle", "", 50, 40), use("b", "gone", "", 300, 200),
 		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
 		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),
@@ -350,13 +350,13 @@ func TestWhoIsBehind(t *testing.T) {
 }
 
 func TestKeysMoveWithTheRole(t *testing.T) {
-	k := newKeyed(t, "certificates: {authorities: {kubelet: {generation: 1}}}")
+	k := newKeyCluster(t, "certificates: {authorities: {kubelet: {generation: 1}}}")
 	was, becomes := &k.cluster.Hosts[2], &k.cluster.Hosts[3]
 	was.Roles, becomes.Roles = becomes.Roles, was.Roles
 	k.settle(nil)
 	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.Kubelet} {
 		if k.read(was.Name, name.KeyPath()) != nil || k.read(becomes.Name, name.KeyPath()) == nil {
-			t.Errorf("%s did not move: %s", name.KeyPath(), k.said)
+			t.Errorf("%s did not move: %s", name.KeyPath(), k.findings)
 		}
 	}
 }

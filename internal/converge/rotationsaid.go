@@ -12,7 +12,7 @@ import (
 )
 
 // idleKeyFindings returns the warnings about a key that is not being rotated.
-func (r rotations) atRest(name rotation.Name) []plan.Finding {
+func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 	const twoYears = 2 * 365 * 24 * time.Hour
 	k, w := r.keys.State.Key(name), r.wanted.Keys[name]
 	rotate := "\"kubewright certificates rotate " + name.Flag() + "\""
@@ -62,7 +62,7 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 		rotation.Encryption: "Control planes restart three times, one by one, and objects are rewritten: " +
 			r.encrypted(m),
 	}[m.Name]
-	if m.Name == rotation.Encryption && r.keys.Encrypts && !backups.Taken(r.cluster) {
+	if m.Name == rotation.Encryption && r.keys.Encrypts && !backups.Enabled(r.cluster) {
 		text += ". Your own etcd snapshots need the old key, which will be deleted: save a copy of " +
 			rotation.EncryptionConfig + " first"
 	}

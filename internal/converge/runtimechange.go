@@ -14,7 +14,7 @@ import (
 
 // runtimeUsers warns about Pods that depend on a container runtime that their nodes are about to replace.
 func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
-	in := component.Context{Cluster: complete(s.o.Cluster, hosts), Hosts: hosts}
+	in := component.Context{Cluster: withInternalAddresses(s.o.Cluster, hosts), Hosts: hosts}
 	report, asked := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, executor(in.Cluster, hosts)
 	for _, h := range in.Cluster.Nodes() {
 		if in.ChangesRuntime(h) {
@@ -25,7 +25,7 @@ func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host)
 		return nil
 	}
 	report.API.Servers = in.Cluster.APIServers(asked)
-	found, lost := s.askFor(ctx, map[string][]resource.Report{asked: {report}}, previewTime)
+	found, lost := s.collectReports(ctx, map[string][]resource.Report{asked: {report}}, previewTime)
 	var users []string
 	if why := cmp.Or(lost[asked], found[asked].Get(report.ID(), &users)); why != "" {
 		return []plan.Finding{{Careful: true,
@@ -42,7 +42,7 @@ func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host)
 // withRuntimesInUse returns the cluster with internal addresses filled in and each host's runtime set to the one that
 // it currently uses. A host that has not been migrated yet is then not reported as unhealthy.
 func withRuntimesInUse(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
-	c = complete(c, hosts)
+	c = withInternalAddresses(c, hosts)
 	for i, h := range c.Hosts {
 		c.Hosts[i].Runtime.Name = cmp.Or(hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name)
 	}

@@ -102,7 +102,7 @@ type phase struct {
 func measured(b *testing.B, n int) scale {
 	b.Helper()
 	out, err := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n)).Output()
-	s, wrong := heard(out)
+	s, wrong := parseScale(out)
 	if err := errors.Join(err, wrong); err != nil {
 		b.Fatalf("%d hosts: %v", n, err)
 	}
@@ -124,16 +124,16 @@ func TestScale(t *testing.T) {
 	var others func() *scale
 	if measures {
 		f.machines = nil // the machines are in the other process
-		others = f.elsewhere(t, n)
+		others = f.startHostProcess(t, n)
 	}
 	var s scale
 	measure := func(name string, do func() error) {
 		t.Helper()
-		start, cpu := time.Now(), processor(t)
+		start, cpu := time.Now(), cpuTime(t)
 		if err := do(); err != nil {
 			t.Fatalf("%s: %.2000v", name, err)
 		}
-		s.Phases = append(s.Phases, phase{name, time.Since(start), processor(t) - cpu})
+		s.Phases = append(s.Phases, phase{name, time.Since(start), cpuTime(t) - cpu})
 	}
 	ask := func(*plan.Plan) error { return nil }
 	var session *converge.Session
@@ -169,20 +169,20 @@ func TestScale(t *testing.T) {
 		return
 	}
 	s.Hosts = others()
-	s.say(t)
+	s.print(t)
 }
 
 // print writes the resource usage of this process for its parent to read.
-func (s scale) say(t *testing.T) {
+func (s scale) print(t *testing.T) {
 	t.Helper()
-	s.Peak, s.CPU = memory(t, "VmHWM:"), processor(t)
+	s.Peak, s.CPU = memory(t, "VmHWM:"), cpuTime(t)
 	line, err := json.Marshal(s)
 	must(t, err)
 	fmt.Printf("scale: %s\n", line)
 }
 
 // parseScale reads the resource usage that another process printed.
-func heard(out []byte) (s scale, err error) {
+func parseScale(out []byte) (s scale, err error) {
 	_, line, found := strings.Cut(string(out), "scale: ")
 	if !found {
 		return s, fmt.Errorf("no resource usage in the output: %s", out)
@@ -213,7 +213,7 @@ func (m *manyHosts) serve(t *testing.T, socket string) {
 	_, err = io.Copy(io.Discard, os.Stdin)
 	must(t, errors.Join(err, l.Close()))
 	m.agents.Wait()
-	scale{}.say(t)
+	scale{}.print(t)
 }
 
 // nameSize is the size of the space-padded host name that starts each connection.
@@ -221,7 +221,7 @@ const nameSize = 64
 
 // startHostProcess starts the process that simulates the hosts. The returned function stops it and returns its resource
 // usage.
-func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
+func (m *manyHosts) startHostProcess(t *testing.T, n int) func() *scale {
 	socket := filepath.Join(t.TempDir(), "hosts")
 	c := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n), "-serve="+socket)
 	stdin, err := c.StdinPipe()
@@ -244,14 +244,14 @@ func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
 		must(t, stdin.Close())
 		said, err := io.ReadAll(out)
 		must(t, errors.Join(err, c.Wait()))
-		s, err := heard(said)
+		s, err := parseScale(said)
 		must(t, err)
 		return &s
 	}
 }
 
 // cpuTime returns the CPU time of this process.
-func processor(t *testing.T) time.Duration {
+func cpuTime(t *testing.T) time.Duration {
 	t.Helper()
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

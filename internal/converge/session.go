@@ -81,7 +81,7 @@ type Session struct {
 	// agreed holds the losses that the user confirmed. It is nil until the user has been asked.
 	agreed map[string]bool
 	// canRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
-	wayBack bool
+	canRollBack bool
 	// urgent is true while a compromised key is being replaced. expired is true if the next move replaces an expired
 	// CA.
 	urgent, expired bool
@@ -89,7 +89,7 @@ type Session struct {
 	restoring *component.Restore
 	restored  *component.Restored
 	// backupHosts names the hosts that the cluster had at the time of the backup.
-	then []string
+	backupHosts []string
 	// toInstall lists the components that the user still had to install at the time of the last plan.
 	toInstall []plan.Finding
 }
@@ -105,9 +105,9 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 		return s.fleet.shared(ctx, host)
 	})
 	s.fleet = newFleet(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
-	begin := s.fleet.look
+	begin := s.fleet.gatherFacts
 	if o.LockFirst {
-		begin = s.fleet.begin
+		begin = s.fleet.connectAll
 	}
 	if err := begin(ctx); err != nil {
 		s.Close()
@@ -130,7 +130,7 @@ func (s *Session) Close() { s.fleet.close() }
 func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]string) {
 	hosts, missing = map[string]facts.Host{}, map[string]string{}
 	for name, m := range s.fleet.members {
-		_ = m.hold(context.Background()) // a pending connection attempt ends with its own context
+		_ = m.acquire(context.Background()) // a pending connection attempt ends with its own context
 		if m.client != nil && m.err == nil {
 			hosts[name] = m.facts
 		} else if m.err != nil {
@@ -138,7 +138,7 @@ func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]strin
 		} else {
 			missing[name] = "no connection was attempted"
 		}
-		m.letGo()
+		m.release()
 	}
 	return s.credible(hosts), missing
 }
@@ -149,25 +149,25 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.meet(ctx); err != nil {
+	if err := s.connectDeparting(ctx); err != nil {
 		return nil, err
 	}
-	hosts, missing := s.here()
+	hosts, missing := s.fileHosts()
 	in, err := s.steps(ctx, hosts)
 	if err != nil {
 		return nil, err
 	}
-	problems, err := s.endpointProblems(ctx, complete(s.o.Cluster, hosts), hosts)
+	problems, err := s.endpointProblems(ctx, withInternalAddresses(s.o.Cluster, hosts), hosts)
 	if err != nil {
 		return nil, err
 	}
-	ahead, err := s.upgradeProblems(ctx, complete(s.o.Cluster, hosts), hosts)
+	ahead, err := s.upgradeProblems(ctx, withInternalAddresses(s.o.Cluster, hosts), hosts)
 	if err != nil {
 		return nil, err
 	}
 	in.Problems = s.override(slices.Concat(refused, in.Problems, problems, ahead))
-	s.blobs.take(in.Steps)
-	s.keys.take(in.Steps)
+	s.blobs.addSteps(in.Steps)
+	s.keys.authorize(in.Steps)
 	byHost := map[string][]plan.Step{}
 	for _, step := range in.Steps {
 		byHost[step.Host] = append(byHost[step.Host], step)
@@ -184,11 +184,11 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 		if !slices.Contains(in.Hosts, name) || missing[name] != "" {
 			return
 		}
-		if m.hold(ctx) != nil {
+		if m.acquire(ctx) != nil {
 			return
 		}
 		client := m.client
-		m.letGo()
+		m.release()
 		o, err := client.Observe(ctx, byHost[name])
 		answers <- found{name, comparison.Compare(byHost[name], o), err}
 	}); err != nil {
@@ -203,11 +203,11 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 		}
 		in.Found[a.host] = a.Difference
 	}
-	s.toInstall = s.lookForPrerequisites(ctx, hosts)
-	in.Problems = slices.Concat(in.Problems, s.toInstall, s.lookForPolicies(ctx), s.runtimeUsers(ctx, hosts))
+	s.toInstall = s.checkPrerequisites(ctx, hosts)
+	in.Problems = slices.Concat(in.Problems, s.toInstall, s.checkNetworkPolicies(ctx), s.runtimeUsers(ctx, hosts))
 	p, err := plan.Make(in)
 	if err == nil {
-		s.wayBack = healthyLast(p) && !changesMinor(s.o.Cluster, hosts)
+		s.canRollBack = deferHealthyFile(p) && !changesMinor(s.o.Cluster, hosts)
 		if s.expired { // without a new CA all other steps would fail, and take minutes to do so
 			p.Steps = slices.DeleteFunc(p.Steps, func(c plan.StepChange) bool { return c.Name != authority.RecordStep })
 		}
@@ -232,7 +232,7 @@ func (s *Session) override(problems []plan.Finding) []plan.Finding {
 
 // steps returns the plan input with all desired steps. Unreachable hosts get only placeholders.
 func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.Input, error) {
-	c := complete(s.o.Cluster, hosts)
+	c := withInternalAddresses(s.o.Cluster, hosts)
 	var in plan.Input
 	for _, h := range c.Hosts {
 		in.Hosts = append(in.Hosts, h.Name)
@@ -252,17 +252,17 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 				return []plan.Condition{plan.After(plan.StepID{Host: host, Name: identityStep})}
 			},
 		}
-		w.Keys = func() (Keys, []plan.Finding) { return s.seeKeys(ctx, w) }
+		w.Keys = func() (Keys, []plan.Finding) { return s.observeKeys(ctx, w) }
 		var unasked []plan.Finding
 		var err error
-		if w.External, unasked, err = s.external(ctx, w); err != nil {
+		if w.External, unasked, err = s.queryExternalEtcd(ctx, w); err != nil {
 			return in, err
 		}
 		more, problems := s.o.Components(w)
 		in.Steps, in.Problems = append(in.Steps, more...), slices.Concat(in.Problems, unasked, problems)
 	}
 	// Put this finding first, so that it is not overlooked.
-	in.Problems = append(manyLeave(c, hosts, s.o.Forget, leavers, in.Steps), in.Problems...)
+	in.Problems = append(guardMassRemoval(c, hosts, s.o.Forget, leavers, in.Steps), in.Problems...)
 	all, problems := inventory(c, hosts, s.o.Forget, leavers, in.Steps)
 	in.Problems = append(in.Problems, problems...)
 	steps, err := inventorySteps(c, hosts, leavers, all, in.Steps)
@@ -275,7 +275,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 			in.Hosts = append(in.Hosts, l.Name)
 		}
 	}
-	in.Steps, problems = own(c, in.Steps)
+	in.Steps, problems = dropConflictingFiles(c, in.Steps)
 	in.Problems = append(in.Problems, problems...)
 	in.Groups = groups(c)
 	for i, g := range in.Groups {
@@ -289,7 +289,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 
 // dropConflictingFiles removes user-supplied files at paths that Kubewright writes itself, and returns a blocking
 // finding for each. Host preparation has already checked its own paths.
-func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
+func dropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 	users := map[string]bool{}
 	for _, f := range c.Files {
 		users[f.Path] = true
@@ -307,7 +307,7 @@ func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 			if ofUser(s, r) {
 				continue
 			}
-			for _, path := range places(r) {
+			for _, path := range writtenPaths(r) {
 				ours[place{s.Host, path}] = true
 			}
 		}
@@ -331,7 +331,7 @@ func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 }
 
 // writtenPaths returns the paths that a resource writes.
-func places(r resource.Resource) []string {
+func writtenPaths(r resource.Resource) []string {
 	switch r := r.(type) {
 	case resource.Keeper:
 		return r.Keeps()
@@ -380,10 +380,12 @@ func groups(c *cluster.Cluster) []plan.Group {
 
 // Lock takes the locks of a majority of the control-plane and etcd hosts. If another run holds them, Lock reports this
 // and waits for at most Options.LockTimeout.
-func (s *Session) Lock(ctx context.Context) error { return s.lockOf(ctx, s.o.Cluster.CoreHosts()) }
+func (s *Session) Lock(ctx context.Context) error {
+	return s.lockMajority(ctx, s.o.Cluster.CoreHosts())
+}
 
 // lockMajority takes the locks of a majority of the given hosts.
-func (s *Session) lockOf(ctx context.Context, hosts []v1alpha1.Host) error {
+func (s *Session) lockMajority(ctx context.Context, hosts []v1alpha1.Host) error {
 	var coreHosts []run.CoreHost
 	var names []string
 	slices.SortFunc(hosts, func(a, b v1alpha1.Host) int { return compareAddresses(a.Address, b.Address) })
@@ -411,7 +413,7 @@ func (s *Session) lockOf(ctx context.Context, hosts []v1alpha1.Host) error {
 	if err != nil {
 		return err
 	}
-	if err := s.fleet.take(ctx, s.o.Holder, names); err != nil {
+	if err := s.fleet.lockRemaining(ctx, s.o.Holder, names); err != nil {
 		return err
 	}
 	s.fleet.event(event.Event{Kind: event.LockTaken})
@@ -446,11 +448,11 @@ const maxRounds = 70
 // Apply takes the locks, then plans and runs repeatedly until no changes remain. ask is called with the first plan, for
 // confirmation. If ctx is canceled, the operations in progress on the hosts are completed.
 func (s *Session) Apply(ctx context.Context, ask func(*plan.Plan) error) error {
-	return s.ended(ctx, s.apply(ctx, ask))
+	return s.finalError(ctx, s.apply(ctx, ask))
 }
 
 // finalError returns the error that a run ends with. It replaces an error caused by an interrupt with ErrInterrupted.
-func (s *Session) ended(ctx context.Context, err error) error {
+func (s *Session) finalError(ctx context.Context, err error) error {
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err == nil || ctx.Err() == nil || incomplete || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrDeclined) {
 		return err
@@ -464,7 +466,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		return err
 	}
 	// Another run may have changed the hosts before the locks were taken.
-	if err := s.fleet.look(ctx); err != nil {
+	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	asked, changed := false, map[string]bool{}
@@ -496,7 +498,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 				changed[p.Steps[i].Host] = true
 			}
 		}
-		settled := p.Empty() || onlyHealthy(p)
+		settled := p.Empty() || onlyHealthyFileLeft(p)
 		if settled { // check before the control planes store this cluster file as healthy
 			if err := s.awaitPodNetwork(ctx, changed); err != nil {
 				return err
@@ -507,7 +509,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		}
 		s.fleet.event(event.Event{Kind: event.RoundStarted, Total: work})
 		o := s.o.Run
-		o.Host, o.Events, o.Interrupt, o.Broken = s.fleet.work, s.o.Events, ctx.Done(), last.Broken
+		o.Host, o.Events, o.Interrupt, o.Broken = s.fleet.lockedHost, s.o.Events, ctx.Done(), last.Broken
 		last, err = run.Run(context.WithoutCancel(ctx), p, o)
 		if err != nil {
 			return err
@@ -515,15 +517,15 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		if last.Interrupted {
 			return ErrInterrupted
 		}
-		if last.Done == 0 || broken(last) && !s.pressesOn(ctx) {
-			return &IncompleteError{p, last, s.wayBack}
+		if last.Done == 0 || hasPermanentFailure(last) && !s.urgentRotationAdvanced(ctx) {
+			return &IncompleteError{p, last, s.canRollBack}
 		}
 		if settled { // storing the file changes nothing else, so no further round is needed
 			p.Steps = withoutHealthy(p.Steps)
 			return s.nothingLeft(p, last)
 		}
 		// The round may have changed the facts, such as a host's cluster or its time service.
-		if err := s.fleet.look(ctx); err != nil {
+		if err := s.fleet.gatherFacts(ctx); err != nil {
 			return err
 		}
 	}
@@ -541,12 +543,12 @@ func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
 	if p.Empty() {
 		return nil
 	}
-	return &IncompleteError{p, last, s.wayBack}
+	return &IncompleteError{p, last, s.canRollBack}
 }
 
-// broken reports whether a step failed in a way that another round would only repeat. Another host can take over the
+// hasPermanentFailure reports whether a step failed in a way that another round would only repeat. Another host can take over the
 // cluster-wide steps of a lost one, and the repairs of this round may make a refused outage safe.
-func broken(r run.Result) bool {
+func hasPermanentFailure(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
 		_, lost := errors.AsType[*agent.LostError](f.Err)
 		return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&

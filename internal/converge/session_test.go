@@ -283,8 +283,8 @@ func TestLeftHost(t *testing.T) {
 		}) {
 			t.Errorf("%+v, %v", p, err)
 		}
-		if !slices.Contains(s.Known(), left) {
-			t.Errorf("%s is not among %q", left, s.Known())
+		if !slices.Contains(s.ResettableHosts(), left) {
+			t.Errorf("%s is not among %q", left, s.ResettableHosts())
 		}
 		if err := s.Reset(context.Background(), []string{"nobody"}); err == nil ||
 			!strings.Contains(err.Error(), "there is no host nobody") {
@@ -305,7 +305,7 @@ func TestLeftHost(t *testing.T) {
 		}
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
-			slices.Contains(s.Known(), left) {
+			slices.Contains(s.ResettableHosts(), left) {
 			t.Errorf("after the reset: %+v, %v", p, err)
 		}
 	})
@@ -415,7 +415,7 @@ type listener struct {
 	at     func(event.Event)
 }
 
-func (h *listener) hear(v event.Event) {
+func (h *listener) record(v event.Event) {
 	h.mu.Lock()
 	h.events = append(h.events, v)
 	h.mu.Unlock()
@@ -446,7 +446,7 @@ func (h *listener) count(kind event.Kind, host string) (n int) {
 func (h *listener) open(t *testing.T, o *simOperator) *converge.Session {
 	t.Helper()
 	p := o.options(1)
-	p.Events = h.hear
+	p.Events = h.record
 	s, err := converge.Open(context.Background(), p)
 	if err != nil {
 		t.Fatal(err)
@@ -482,7 +482,7 @@ func TestResetAll(t *testing.T) {
 		var h listener
 		var waiting []string
 		p := f.operator("b").options(1)
-		p.Events = h.hear
+		p.Events = h.record
 		p.Run.Waits = func(list []run.Wait) {
 			for _, w := range list {
 				if last := strings.Contains(w.Why, "last"); w.For != run.Slot || last != (w.Step.Host[0] == 'c') {
@@ -496,7 +496,7 @@ func TestResetAll(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		known := s.Known()
+		known := s.ResettableHosts()
 		if err := s.Reset(context.Background(), known); err != nil {
 			t.Error(err)
 		}
@@ -596,7 +596,7 @@ func TestForget(t *testing.T) {
 		s = h.open(t, f.operator("e"))
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
-			slices.Contains(s.Known(), left) {
+			slices.Contains(s.ResettableHosts(), left) {
 			t.Errorf("after Forget: %+v, %v", p, err)
 		}
 	})
@@ -634,7 +634,7 @@ func TestForgetKeepsOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		if known := s.Known(); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
+		if known := s.ResettableHosts(); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
 			t.Errorf("after forgetting %s, the known hosts are %q", last[0], known)
 		}
 	})
@@ -680,7 +680,7 @@ func TestLogOfDeadHost(t *testing.T) {
 				if c.answered {
 					f.hosts["c0"].die()
 				}
-				if _, err := s.Log(context.Background(), converge.LogOf{Host: "c0", Component: "kubelet",
+				if _, err := s.Log(context.Background(), converge.LogRequest{Host: "c0", Component: "kubelet",
 					Lines: 1}); err == nil || !strings.HasPrefix(err.Error(), c.says) {
 					t.Errorf("got error %v; want %q", err, c.says)
 				}
@@ -688,7 +688,7 @@ func TestLogOfDeadHost(t *testing.T) {
 					return
 				}
 				f.hosts["c0"].rise(true)
-				_, err := s.Log(context.Background(), converge.LogOf{Host: "c0", Component: "kubelet", Lines: 1})
+				_, err := s.Log(context.Background(), converge.LogRequest{Host: "c0", Component: "kubelet", Lines: 1})
 				if _, lost := errors.AsType[*agent.LostError](err); lost {
 					t.Errorf("after the host is back, Log returns %v", err)
 				}
@@ -764,7 +764,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 			return o.components(1)(w)
 		})
 		var h listener
-		p.Events = h.hear
+		p.Events = h.record
 		s, err := converge.Open(context.Background(), p)
 		if err != nil {
 			t.Fatal(err)
@@ -864,7 +864,7 @@ func TestClusterFileIsRemembered(t *testing.T) {
 			}
 			defer s.Close()
 			for _, name := range f.names {
-				r, err := s.Remembered(context.Background(), name, false)
+				r, err := s.StoredConfig(context.Background(), name, false)
 				if plane := strings.HasPrefix(name, "c"); plane && (err != nil || string(r.File) != string(file) ||
 					len(r.Inventory.Hosts) != len(f.names)) {
 					t.Errorf("%s stores %q, %+v, %v", name, r.File, r.Inventory, err)

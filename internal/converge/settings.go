@@ -17,9 +17,9 @@ import (
 
 // checkSettingsOnUpgradePath checks the cluster file against every version that will run with it, starting with the
 // desired one.
-func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+func (w Input) checkSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
-	others, _ := w.via(wanted) // stage reports missing bundles
+	others, _ := w.intermediateBundles(wanted) // stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
 		if b != c.Bundle { // the components check the current bundle themselves
 			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),

@@ -97,7 +97,7 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 		}},
 		{name: "no kube-proxy", file: "kubeProxy: {disabled: true, config: {nosuch: 1}}\n"},
 	} {
-		w := wishOf(t, planesFile+c.file, func(string, *facts.Host) {})
+		w := inputFor(t, planesFile+c.file, func(string, *facts.Host) {})
 		got := settingsOf(w, b)
 		if len(got) != len(c.want) {
 			t.Errorf("%s: got %v; want %q", c.name, got, c.want)
@@ -120,7 +120,7 @@ func TestPartialSettings(t *testing.T) {
 	known, _ := b.Settings("kubernetes")
 	known.Partial = true
 	file := planesFile + "apiServer: {extraArgs: {nosuch: x, feature-gates: NoSuch=true}}\n"
-	got := settingsOf(wishOf(t, file, func(string, *facts.Host) {}), b)
+	got := settingsOf(inputFor(t, file, func(string, *facts.Host) {}), b)
 	if len(got) != 2 || got[0].Blocks || got[1].Blocks {
 		t.Errorf("got %+v; want two warnings", got)
 	}
@@ -130,7 +130,7 @@ func TestPartialSettings(t *testing.T) {
 func TestFieldsOfARunningCluster(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	for runs, blocks := range map[string]bool{"v1.37.1": false, "v1.37.0": true} {
-		w := wishOf(t, planesFile+"kubelet: {config: {nosuch: 1}}\n", func(_ string, f *facts.Host) {
+		w := inputFor(t, planesFile+"kubelet: {config: {nosuch: 1}}\n", func(_ string, f *facts.Host) {
 			image := "registry.k8s.io/kube-apiserver:" + runs
 			f.Kubernetes = facts.Kubernetes{Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": image}}
 		})
@@ -166,7 +166,7 @@ func TestOwnSettings(t *testing.T) {
 	}
 	checked, seen := map[string]bool{}, map[string]bool{}
 	for name, topology := range topologies(t) {
-		w := topology.wish(t)
+		w := topology.input(t)
 		steps, _ := Standard(everything())(w)
 		for _, step := range steps {
 			for _, r := range step.Resources {
@@ -274,7 +274,7 @@ func settingsOf(w Input, b *bundle.Bundle) []plan.Finding {
 func TestCalicoOnTheWay(t *testing.T) {
 	upgrades := 0
 	for name, r := range topologies(t) {
-		w := r.wish(t)
+		w := r.input(t)
 		if c, _ := w.context(everything()); c.Ahead != nil {
 			upgrades++
 			w.Cluster.Network.Policy = true

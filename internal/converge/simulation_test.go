@@ -125,7 +125,7 @@ func (f *simFleet) violated(format string, args ...any) {
 	f.t.Errorf("%v: "+format, append([]any{time.Since(f.started).Round(time.Millisecond)}, args...)...)
 }
 
-func (f *simFleet) say(format string, args ...any) {
+func (f *simFleet) logf(format string, args ...any) {
 	if *seed != 0 {
 		f.t.Logf("%v: "+format, append([]any{time.Since(f.started).Round(time.Millisecond)}, args...)...)
 	}
@@ -147,12 +147,12 @@ func (f *simFleet) written() (int, string) {
 // risesAfter brings a host back after a random delay, or leaves it down until the faults stop.
 func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 	start := random.IntN(2) == 0
-	f.say("%s dies", h.name)
+	f.logf("%s dies", h.name)
 	if random.IntN(3) == 0 {
 		return
 	}
 	time.AfterFunc(time.Duration(1+random.IntN(120))*time.Second, func() {
-		f.say("%s is back", h.name)
+		f.logf("%s is back", h.name)
 		h.rise(start)
 	})
 }
@@ -270,9 +270,9 @@ func (o *simOperator) connect(_ context.Context, h v1alpha1.Host, _ func(string)
 }
 
 // onEvent checks that no step starts while another run holds a majority of the locks.
-func (o *simOperator) heard(v event.Event) {
+func (o *simOperator) onEvent(v event.Event) {
 	if v.Kind != event.ResourceProgress {
-		o.fleet.say("%s: %s %s %s %s %s %s", o.id, v.Kind, v.Host, v.Step, v.Resource, v.Message, v.Error)
+		o.fleet.logf("%s: %s %s %s %s %s %s", o.id, v.Kind, v.Host, v.Step, v.Resource, v.Message, v.Error)
 	}
 	if v.Kind == event.StepStarted {
 		o.begun.Store(v.Host+" "+v.Step, true)
@@ -311,7 +311,7 @@ func (noBlobs) Open(digest string) (io.ReadCloser, error) {
 func (o *simOperator) options(version int) converge.Options {
 	return converge.Options{
 		Cluster: &cluster.Cluster{Cluster: o.fleet.spec}, Components: o.components(version), Connect: o.connect,
-		Blobs: noBlobs{}, Events: o.heard,
+		Blobs: noBlobs{}, Events: o.onEvent,
 		Holder: agent.Holder{Run: o.id, Who: "somebody", From: "somewhere", Since: time.Now(), Doing: "apply sim"},
 		Run:    run.Options{HealthyWithin: 30 * time.Second},
 	}
@@ -423,7 +423,7 @@ func (f *simFleet) live() {
 	f.mu.Lock()
 	f.faulty = false
 	f.mu.Unlock()
-	f.say("the faults stop")
+	f.logf("the faults stop")
 	for _, name := range f.names {
 		f.hosts[name].rise(f.random.IntN(2) == 0)
 	}
@@ -436,7 +436,7 @@ func (f *simFleet) live() {
 		f.faulty = true
 		f.mu.Unlock()
 		o := &simOperator{fleet: f, id: "reset-1"}
-		f.say("%s: %v", o.id, o.reset(context.Background()))
+		f.logf("%s: %v", o.id, o.reset(context.Background()))
 		f.mu.Lock()
 		f.faulty = false
 		f.mu.Unlock()
@@ -473,18 +473,18 @@ func (f *simFleet) operate(i, version int) {
 	var end *time.Timer
 	switch random.IntN(4) {
 	case 0:
-		end = time.AfterFunc(after, func() { f.say("%s is killed", o.id); o.kill(false) })
+		end = time.AfterFunc(after, func() { f.logf("%s is killed", o.id); o.kill(false) })
 	case 1:
-		end = time.AfterFunc(after, func() { f.say("%s is killed without closing connections", o.id); o.kill(true) })
+		end = time.AfterFunc(after, func() { f.logf("%s is killed without closing connections", o.id); o.kill(true) })
 	case 2:
-		end = time.AfterFunc(after, func() { f.say("%s is interrupted", o.id); cancel() })
+		end = time.AfterFunc(after, func() { f.logf("%s is interrupted", o.id); cancel() })
 	default:
 		// A run that waits for another one eventually gives up.
 		end = time.AfterFunc(30*time.Minute, cancel)
 	}
 	defer end.Stop()
 	err := o.apply(ctx, version)
-	f.say("%s ends: %v", o.id, err)
+	f.logf("%s ends: %v", o.id, err)
 }
 
 // drift makes manual changes to the machines between runs.
@@ -494,7 +494,7 @@ func (f *simFleet) drift(i int) {
 		if !h.owns(fileID("/etc/labels")) || random.IntN(3) > 0 {
 			continue
 		}
-		f.say("%s drifts", name)
+		f.logf("%s drifts", name)
 		switch random.IntN(4) {
 		case 0:
 			h.must(h.machine.Env(nil).Files.Write("/etc/service.conf", resource.Attributes{Mode: 0o600},
@@ -520,7 +520,7 @@ func (f *simFleet) converges(version int) {
 		if err == nil {
 			break
 		}
-		f.say("%s: %v", o.id, err)
+		f.logf("%s: %v", o.id, err)
 		if i == 3 {
 			f.violated("no convergence after %d runs without faults: %v", i, err)
 			return

@@ -75,7 +75,7 @@ func (m multihomed) report(host string, addresses ...string) *facts.Interface {
 func (m multihomed) apply() map[string]string {
 	m.Helper()
 	w := Input{Cluster: m.cluster, Hosts: m.hosts, After: func(string) []plan.Condition { return nil }}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(m.cluster, m.hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(m.cluster, m.hosts) }
 	b := everything()
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,
 		Blobs: []bundle.Blob{{MediaType: bundle.ProgramLayer, Title: "registry"}}})

@@ -27,14 +27,14 @@ type stage struct {
 	// ahead provides the control plane binaries during the first stage. It is nil otherwise.
 	ahead *bundle.Bundle
 	// previous is the version that the cluster runs until the second stage begins. It is nil otherwise.
-	leaves *bundle.Bundle
+	previous *bundle.Bundle
 }
 
 // server describes the API server that is currently configured on a control plane.
 type server struct {
-	host, version string // version of the binary, such as "v1.37.3"
-	behaves       int    // the minor version that it emulates, or its own
-	unchanged     time.Duration
+	host, version  string // version of the binary, such as "v1.37.3"
+	effectiveMinor int    // the minor version that it emulates, or its own
+	unchanged      time.Duration
 }
 
 // servers returns the API servers of a running cluster, in the order of the cluster file.
@@ -46,10 +46,10 @@ func (w Input) servers() []server {
 		if s.version == "" || !w.running() {
 			continue
 		}
-		s.behaves = minor(s.version)
+		s.effectiveMinor = minor(s.version)
 		if as := f.Kubernetes.Settings[facts.Emulated]; as != "" &&
 			w.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] == "" {
-			s.behaves = minor("v" + as)
+			s.effectiveMinor = minor("v" + as)
 		}
 		list = append(list, s)
 	}
@@ -59,7 +59,7 @@ func (w Input) servers() []server {
 // stage returns the next stage on the way to the wanted bundle, and findings about the upgrade.
 func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
-	other := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes || s.behaves != to })
+	other := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes || s.effectiveMinor != to })
 	if other < 0 {
 		return last, nil
 	}
@@ -73,20 +73,20 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	if w.Restore != nil {
 		return last, nil // the restore discards the stored data
 	}
-	servers, problems := w.canGoBack(wanted, servers)
+	servers, problems := w.checkDowngrade(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
 		return last, problems
 	}
 	reached, programs := servers[0], servers[0]
 	for _, s := range servers {
-		if s.behaves < reached.behaves {
+		if s.effectiveMinor < reached.effectiveMinor {
 			reached = s
 		}
 		if minor(s.version) < minor(programs.version) {
 			programs = s
 		}
 	}
-	if reached.behaves == to {
+	if reached.effectiveMinor == to {
 		// Some may already run the new version, after an unfinished run.
 		older := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes })
 		from := servers[max(older, 0)]
@@ -96,13 +96,13 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 					"To roll back, set kubernetesVersion: %s and apply",
 				from.version, wanted.Kubernetes, from.version)}}
 	}
-	now, problems := w.minorStage(wanted, servers, reached.behaves, minor(programs.version) > reached.behaves)
-	via, lacks := w.via(wanted)
+	now, problems := w.minorStage(wanted, servers, reached.effectiveMinor, minor(programs.version) > reached.effectiveMinor)
+	via, lacks := w.intermediateBundles(wanted)
 	if lacks != nil {
 		return last, lacks
 	}
 	if len(via) > 0 {
-		way := fmt.Sprintf("1.%d", reached.behaves)
+		way := fmt.Sprintf("1.%d", reached.effectiveMinor)
 		for _, b := range append(via, wanted) {
 			way += " → " + b.Kubernetes
 		}
@@ -115,14 +115,14 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
 // wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
-func (w Input) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+func (w Input) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
 	servers, to := w.servers(), minor(wanted.Kubernetes)
 	reached := to
 	for _, s := range servers {
-		reached = min(reached, s.behaves)
+		reached = min(reached, s.effectiveMinor)
 	}
 	for version := reached + 1; version < to; version++ {
-		b, lacks := w.bundleOf(version, wanted, servers)
+		b, lacks := w.bundleForMinor(version, wanted, servers)
 		if lacks != nil {
 			return nil, lacks
 		}
@@ -134,12 +134,12 @@ func (w Input) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.F
 // minorStage returns the stage of the upgrade from minor version reached to the next one. ahead is true if all API
 // servers already run the newer binaries.
 func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
-	next, lacks := w.bundleOf(reached+1, wanted, servers)
+	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
 	if lacks != nil {
 		return stage{bundle: wanted}, lacks
 	}
-	before, lacks := w.bundleOf(reached, wanted, servers)
-	began := slices.ContainsFunc(servers, func(s server) bool { return s.behaves > reached }) || lacks == nil &&
+	before, lacks := w.bundleForMinor(reached, wanted, servers)
+	began := slices.ContainsFunc(servers, func(s server) bool { return s.effectiveMinor > reached }) || lacks == nil &&
 		w.newerEtcd(before) != ""
 	if lacks != nil && !began {
 		return stage{bundle: wanted}, lacks
@@ -151,11 +151,11 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
 			on, next.Kubernetes)}}
 	}
-	waits := w.waits(servers)
+	waits := w.secondStageBlockers(servers)
 	if began || ahead && waits == nil {
 		now := stage{bundle: next}
 		if !began {
-			now.leaves = before
+			now.previous = before
 		}
 		return now, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
@@ -178,14 +178,14 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 
 // checkDowngrade returns the API servers from which to derive the stage, and blocking findings if the wanted minor
 // version is older than that of an API server or of etcd.
-func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
+func (w Input) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
 	to := minor(wanted.Kubernetes)
 	var others []server
 	var newer []plan.Finding
 	back := slices.ContainsFunc(servers, func(s server) bool { return minor(s.version) == to })
 	for _, s := range servers {
 		switch {
-		case s.behaves <= to:
+		case s.effectiveMinor <= to:
 			others = append(others, s)
 		case back: // all binaries are upgraded before any stops emulating, so this host missed a rollback
 			newer = append(newer, plan.Finding{Host: s.host, Blocks: true,
@@ -250,7 +250,7 @@ func (w Input) newerEtcd(b *bundle.Bundle) string {
 func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image)) }
 
 // secondStageBlockers returns what the second stage is waiting for, or nil if it can begin.
-func (w Input) waits(servers []server) []plan.Finding {
+func (w Input) secondStageBlockers(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
@@ -272,14 +272,14 @@ func (w Input) waits(servers []server) []plan.Finding {
 	}
 	return []plan.Finding{{Message: fmt.Sprintf(
 		"the upgrade is waiting for another %s (upgrade.soak); until then the %s API servers emulate 1.%d",
-		left.Round(time.Minute), servers[0].version, servers[0].behaves),
+		left.Round(time.Minute), servers[0].version, servers[0].effectiveMinor),
 		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion " +
 			"and applying"}}
 }
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
 // version that the hosts run, or one for a newer patch.
-func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
+func (w Input) bundleForMinor(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
 	if version == minor(wanted.Kubernetes) {
 		return wanted, nil
 	}

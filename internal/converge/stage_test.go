@@ -67,7 +67,7 @@ func TestStages(t *testing.T) {
 		if c.wanted != "" {
 			file += "kubernetesVersion: " + c.wanted + "\n"
 		}
-		w := wishOf(t, file, func(name string, f *facts.Host) {
+		w := inputFor(t, file, func(name string, f *facts.Host) {
 			if len(servers) == 0 {
 				return
 			}
@@ -127,7 +127,7 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 // After a failure, apply must not suggest a cluster file that it would then refuse.
 func TestChangesMinor(t *testing.T) {
 	for server, want := range map[string]bool{"v1.36.4": false, "v1.36.8": false, "v1.37.3": true} {
-		w := wishOf(t, planesFile, func(_ string, f *facts.Host) {
+		w := inputFor(t, planesFile, func(_ string, f *facts.Host) {
 			f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: "v1.36.4",
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + server}}
 		})

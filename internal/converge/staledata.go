@@ -10,8 +10,8 @@ import (
 // addStaleDataFindings reports etcd members with stale data. For hosts on which apply does not replace the member, it
 // removes the suggestion to run apply from the findings about etcd and the API server, so it must run after those are
 // collected.
-func (v *seen) ofStaleData(f *found) {
-	var causes found
+func (v *statusData) addStaleDataFindings(f *findingList) {
+	var causes findingList
 	for _, e := range v.cluster.EtcdClusters() {
 		stale, stuck := etcd.StaleFindings(v.cluster, e, v.hosts)
 		causes.problems(stale)

@@ -48,7 +48,7 @@ func (w Input) contents() component.List {
 		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),
 		registry.Component(), {Steps: clusterObjects}, {Steps: authority.ObjectSteps},
-		{Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
+		{Steps: node.Steps}, {Steps: removalSteps}, backups.Component(), approver.Component(),
 		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
 		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(), renewals.Component(),
 	}
@@ -63,7 +63,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	omitted := omissions{}
 	steps, problems := componentSteps(c, true, omitted)
 	keys, unknown := w.Keys()
-	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
+	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.checkSettingsOnUpgradePath(c, b), unknown)
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true
@@ -82,7 +82,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 
 // removalSteps returns the steps that remove departing hosts. Workers are removed in batches of a tenth of the
 // cluster's hosts.
-func leaving(c component.Context) ([]plan.Step, []plan.Finding) {
+func removalSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 	return leave.Steps(leave.Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
 }
 
@@ -104,7 +104,7 @@ func clusterObjects(c component.Context) ([]plan.Step, []plan.Finding) {
 // notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
 func notReset(c component.Context) []string {
 	var list []string
-	for name, h := range remembers(c.Hosts) {
+	for name, h := range mergedInventory(c.Hosts) {
 		if h.Left && c.Cluster.Host(name) == nil {
 			list = append(list, name)
 		}

@@ -75,7 +75,7 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 		f.Kubernetes = is[h.Name]
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
+	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
 	steps, problems := Standard(everything())(w)
 	if err := plan.Check(steps, groups(c)); err != nil {
 		t.Error(err)
@@ -106,12 +106,12 @@ func hostsOf(steps []plan.Step, name string) (hosts []string) {
 // runningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.
 func runningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	t.Helper()
-	keys := madeFor(t, ringCluster(t, ""))
-	plane = having(keys).Kubernetes
+	keys := freshKeys(t, ringCluster(t, ""))
+	plane = factsWithKeys(keys).Kubernetes
 	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
 	plane.Etcd = facts.Etcd{Data: true, Log: true,
 		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
-	worker = having(map[string][]byte{certificatePath("ca"): keys[certificatePath("ca")]}).Kubernetes
+	worker = factsWithKeys(map[string][]byte{certificatePath("ca"): keys[certificatePath("ca")]}).Kubernetes
 	worker.Joined = true
 	return plane, worker
 }

@@ -169,7 +169,7 @@ type AddonStatus struct {
 }
 
 // statusData holds the raw data from which a Status is computed.
-type seen struct {
+type statusData struct {
 	all       component.List
 	cluster   *cluster.Cluster
 	now       time.Time
@@ -179,21 +179,21 @@ type seen struct {
 	unhealthy map[string]map[string]string
 	lost      map[string]string // errors of hosts that failed after they had connected
 	// apiHost is the host that queried the API, or empty if none could.
-	asked  string
-	api    resource.Found
-	addons map[string]string
+	apiHost string
+	api     resource.Found
+	addons  map[string]string
 	// noAPI is the reason why the API could not be queried.
-	noAPI string
-	tried tried
+	noAPI  string
+	probes podProbes
 }
 
 // queryTime is the time limit for a host to report its status.
-const lookTime = 40 * time.Second
+const queryTime = 40 * time.Second
 
 // Status collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
 // reports everything else.
 func (s *Session) Status(ctx context.Context) (Status, error) {
-	v := seen{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
+	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
 		lost: map[string]string{}, all: Input{}.contents()}
 	v.hosts, v.missing = s.Facts()
 	v.cluster = withRuntimesInUse(s.o.Cluster, v.hosts)
@@ -204,7 +204,7 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 		if _, answered := v.hosts[name]; !answered || h == nil {
 			return
 		}
-		found, unhealthy, err := s.lookAt(ctx, &v, *h)
+		found, unhealthy, err := s.queryHost(ctx, &v, *h)
 		mu.Lock()
 		defer mu.Unlock()
 		v.found[name], v.unhealthy[name] = found, unhealthy
@@ -215,17 +215,17 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s.lookAtCluster(ctx, &v)
-	if err := s.tryPodNetwork(ctx, &v, nil); err != nil {
+	s.queryAPI(ctx, &v)
+	if err := s.probePodNetwork(ctx, &v, nil); err != nil {
 		return Status{}, err
 	}
 	return v.status(), ctx.Err()
 }
 
 // queryHost collects the health reports and probe results of the components on a host.
-func (s *Session) lookAt(ctx context.Context, v *seen, h v1alpha1.Host) (found resource.Found,
+func (s *Session) queryHost(ctx context.Context, v *statusData, h v1alpha1.Host) (found resource.Found,
 	unhealthy map[string]string, err error) {
-	limited, cancel := context.WithTimeout(ctx, lookTime)
+	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	client, err := s.fleet.connected(limited, h.Name)
 	if err != nil {
@@ -246,11 +246,11 @@ func (s *Session) lookAt(ctx context.Context, v *seen, h v1alpha1.Host) (found r
 const kubeletUnit = "kubelet.service"
 
 // queryAPI queries the API from the first control plane that is able to.
-func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
-	limited, cancel := context.WithTimeout(ctx, lookTime)
+func (s *Session) queryAPI(ctx context.Context, v *statusData) {
+	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	var failed []string
-	for _, h := range answering(v.cluster, v.hosts) {
+	for _, h := range readyControlPlanes(v.cluster, v.hosts) {
 		if v.lost[h.Name] != "" {
 			failed = append(failed, h.Name+": "+v.lost[h.Name])
 			continue
@@ -274,19 +274,19 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 			}
 		}
 		if err == nil {
-			v.asked = h.Name
+			v.apiHost = h.Name
 			return
 		}
 		failed = append(failed, h.Name+": "+err.Error())
 	}
 	if len(failed) == 0 {
-		failed = unready(v.cluster, v.hosts, v.missing)
+		failed = notReadyReasons(v.cluster, v.hosts, v.missing)
 	}
 	v.noAPI = "no API server is available: " + strings.Join(failed, "; ")
 }
 
 // unreachable returns the reason why a host's state could not be read, or "" if it could.
-func (v *seen) unreachable(host string) string {
+func (v *statusData) unreachable(host string) string {
 	if _, answered := v.hosts[host]; !answered {
 		return "the host is unreachable: " + strings.TrimPrefix(v.missing[host], host+": ")
 	}

@@ -45,7 +45,7 @@ var statusNow = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
 // world holds the status data of a healthy cluster, which tests then modify.
 type world struct {
-	seen
+	statusData
 	nodes    []kubeapi.NodeFound
 	requests []kubeapi.RequestFound
 	space    kubeapi.Capacity
@@ -62,10 +62,10 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	w := &world{
-		seen: seen{
+		statusData: statusData{
 			cluster: &cluster.Cluster{Cluster: spec}, now: statusNow, hosts: map[string]facts.Host{},
 			missing: map[string]string{}, found: map[string]resource.Found{},
-			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, asked: "cp1",
+			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, apiHost: "cp1",
 			addons: map[string]string{}, all: Input{}.contents(),
 		},
 		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
@@ -109,25 +109,25 @@ func newWorld(t *testing.T) *world {
 		}
 		w.hosts[h.Name] = f
 	}
-	w.tried.targets.Pods = coreDNS()
-	w.tryFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
+	w.probes.targets.Pods = coreDNS()
+	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
 	return w
 }
 
 // makeUnreachable makes a host unreachable.
-func (w *world) quiet(host string) {
+func (w *world) makeUnreachable(host string) {
 	delete(w.hosts, host)
 	w.missing[host] = host + ": dialling 10.0.0.1:22: no route to host"
 }
 
 // stopAPI makes all API servers unready, so that no data from the API is available.
-func (w *world) down() {
+func (w *world) stopAPI() {
 	for name, f := range w.hosts {
 		f.Kubernetes.API = false
 		w.hosts[name] = f
 	}
-	w.tried = tried{why: "no API server is ready"}
-	w.asked, w.noAPI = "", "no API server is available: "+strings.Join(unready(w.cluster, w.hosts, w.missing), "; ")
+	w.probes = podProbes{why: "no API server is ready"}
+	w.apiHost, w.noAPI = "", "no API server is available: "+strings.Join(notReadyReasons(w.cluster, w.hosts, w.missing), "; ")
 }
 
 func (w *world) look() Status {
@@ -144,7 +144,7 @@ func (w *world) look() Status {
 		}
 		w.found[h.Name] = f
 	}
-	if w.asked != "" {
+	if w.apiHost != "" {
 		w.api.Add(kubeapi.NodesReport{}.ID(), w.nodes, nil)
 		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
 		w.api.Add(kubeapi.CapacityReport{}.ID(), w.space, nil)
@@ -177,10 +177,10 @@ func TestStatus(t *testing.T) {
 			w.pods = nil
 			w.members = nil
 			w.certs = nil
-			w.down()
+			w.stopAPI()
 		}, false},
 		{"quorum-lost", func(w *world) {
-			w.quiet("cp3")
+			w.makeUnreachable("cp3")
 			m := w.members["cp1"]
 			m.Leader, m.Unhealthy = "", "the health of etcd is not known"
 			w.members["cp1"] = m
@@ -193,16 +193,16 @@ func TestStatus(t *testing.T) {
 			for _, worker := range []string{"w1", "w2"} {
 				w.unhealthy[worker]["http-answers endpoint"] = "endpoint: EOF"
 			}
-			w.down()
+			w.stopAPI()
 		}, false},
 		{"control-planes-silent", func(w *world) {
-			w.quiet("cp1")
-			w.quiet("cp2")
-			w.quiet("cp3")
-			w.down()
+			w.makeUnreachable("cp1")
+			w.makeUnreachable("cp2")
+			w.makeUnreachable("cp3")
+			w.stopAPI()
 		}, false},
 		{"one-host-dead", func(w *world) {
-			w.quiet("cp2")
+			w.makeUnreachable("cp2")
 			w.nodes[1].Ready, w.nodes[1].Why = false, "NodeStatusUnknown: Kubelet stopped posting node status."
 		}, false},
 		{"warnings", func(w *world) {
@@ -279,7 +279,7 @@ func TestEtcdText(t *testing.T) {
 		want   string
 	}{
 		{func(*world) {}, "3 of 3 members are healthy; 1 may fail"},
-		{func(w *world) { w.quiet("cp3") }, "2 of 3 members are healthy, 1 unknown; none of them may fail"},
+		{func(w *world) { w.makeUnreachable("cp3") }, "2 of 3 members are healthy, 1 unknown; none of them may fail"},
 		{func(w *world) { w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"} },
 			"2 of 3 members are healthy; none of them may fail"},
 		{func(w *world) {
@@ -291,8 +291,8 @@ func TestEtcdText(t *testing.T) {
 		}, "no quorum: 0 of 3 members are healthy; 2 healthy ones are needed"},
 		// The other two may have a quorum with each other.
 		{func(w *world) {
-			w.quiet("cp2")
-			w.quiet("cp3")
+			w.makeUnreachable("cp2")
+			w.makeUnreachable("cp3")
 			m := w.members["cp1"]
 			m.Leader = ""
 			w.members["cp1"] = m
@@ -393,7 +393,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 
 // Status runs the probes that the runtime and kubelet steps ensure, and reports one failure for each component.
 func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
-	steps, _ := Standard(everything())(topologies(t)["3 control planes, 2 workers"].wish(t))
+	steps, _ := Standard(everything())(topologies(t)["3 control planes, 2 workers"].input(t))
 	for _, name := range []string{runtime.Step, kubelet.Step} {
 		w := newWorld(t)
 		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" && s.Name == name })

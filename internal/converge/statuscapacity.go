@@ -32,8 +32,8 @@ func capacityReport(c *cluster.Cluster, api kubeapi.API) kubeapi.CapacityReport 
 }
 
 // capacity returns the capacity status, or nil if the API could not be queried.
-func (v *seen) capacity() *CapacityStatus {
-	if v.asked == "" {
+func (v *statusData) capacity() *CapacityStatus {
+	if v.apiHost == "" {
 		return nil
 	}
 	var s CapacityStatus

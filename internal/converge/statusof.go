@@ -25,7 +25,7 @@ import (
 )
 
 // status computes the Status from the collected data. It has no side effects.
-func (v *seen) status() Status {
+func (v *statusData) status() Status {
 	s := Status{
 		Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Certificates: []CertificateStatus{},
 		Requests: []kubeapi.RequestFound{},
@@ -49,7 +49,7 @@ func (v *seen) status() Status {
 	s.Backups = v.backups()
 	s.PodNetwork = v.podNetwork()
 	s.Capacity = v.capacity()
-	if v.asked != "" {
+	if v.apiHost != "" {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
 	s.Findings = v.findings(s)
@@ -58,7 +58,7 @@ func (v *seen) status() Status {
 }
 
 // program returns the status of a control plane component, based on its static Pod.
-func (v *seen) program(host, name string) ProgramStatus {
+func (v *statusData) program(host, name string) ProgramStatus {
 	if why := v.unreachable(host); why != "" {
 		return ProgramStatus{State: Unknown, Why: why}
 	}
@@ -90,7 +90,7 @@ func tag(image string) string {
 	return ""
 }
 
-func (v *seen) controlPlanes() []ControlPlaneStatus {
+func (v *statusData) controlPlanes() []ControlPlaneStatus {
 	list := []ControlPlaneStatus{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		s := ControlPlaneStatus{
@@ -111,10 +111,10 @@ func (v *seen) controlPlanes() []ControlPlaneStatus {
 }
 
 // nodes returns the status of the nodes in the cluster file, and of any other nodes in the API.
-func (v *seen) nodes() []NodeStatus {
+func (v *statusData) nodes() []NodeStatus {
 	var known []kubeapi.NodeFound
 	why := v.noAPI
-	if v.asked != "" {
+	if v.apiHost != "" {
 		why = v.api.Get(kubeapi.NodesReport{}.ID(), &known)
 	}
 	list := []NodeStatus{}
@@ -170,7 +170,7 @@ func roleNames(h v1alpha1.Host) []string {
 }
 
 // etcd returns the status of an etcd cluster. Each member is reported by its own host.
-func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
+func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 	s := EtcdStatus{Members: []MemberStatus{}, Quorum: Unknown, Voters: len(e.Hosts)}
 	unhealthy := 0
 	for _, h := range e.Hosts {
@@ -220,10 +220,10 @@ func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
 
 // externalEtcd returns the status of an external etcd as seen from the control planes. An endpoint is unhealthy if any
 // control plane cannot reach it, even if others can.
-func (v *seen) externalEtcd() EtcdStatus {
+func (v *statusData) externalEtcd() EtcdStatus {
 	endpoints := v.cluster.Etcd.External.Endpoints
 	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(endpoints)}
-	said, unhealthy, nobody := map[string]etcd.Server{}, map[string][]string{}, ""
+	said, unhealthy, queryError := map[string]etcd.Server{}, map[string][]string{}, ""
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		var servers []etcd.Server
 		why := v.unreachable(h.Name)
@@ -231,7 +231,7 @@ func (v *seen) externalEtcd() EtcdStatus {
 			why = v.found[h.Name].Get(etcdcomponent.ExternalReport(v.cluster).ID(), &servers)
 		}
 		if why != "" {
-			nobody = h.Name + ": " + why
+			queryError = h.Name + ": " + why
 		}
 		for _, one := range servers {
 			if known, is := said[one.URL]; !is || known.ID == "" || known.Unhealthy != "" && one.ID != "" {
@@ -253,7 +253,7 @@ func (v *seen) externalEtcd() EtcdStatus {
 		}
 		switch {
 		case !is:
-			m.State, m.Why = Unknown, nobody
+			m.State, m.Why = Unknown, queryError
 		case len(unhealthy[url]) > 0:
 			m.State, m.Why = Unhealthy, "queried from "+strings.Join(unhealthy[url], "; from ")
 		default:
@@ -306,7 +306,7 @@ func (e EtcdStatus) Text() string {
 	return fmt.Sprintf("%s; %d may fail", known, e.MayFail)
 }
 
-func (v *seen) endpoint() EndpointStatus {
+func (v *statusData) endpoint() EndpointStatus {
 	s := EndpointStatus{Kind: v.cluster.Endpoint.Kind, Address: v.cluster.EndpointAddress(),
 		Balancers: []BalancerStatus{}, Public: v.cluster.PublicAddress()}
 	for _, h := range v.cluster.Hosts {
@@ -317,14 +317,14 @@ func (v *seen) endpoint() EndpointStatus {
 			s.Holders = append(s.Holders, h.Name)
 		}
 		if loadbalancer.AsksEndpoint(v.cluster, h) {
-			s.Paths = append(s.Paths, v.probed(h.Name, loadbalancer.Way(v.cluster)))
+			s.Paths = append(s.Paths, v.probed(h.Name, loadbalancer.EndpointProbe(v.cluster)))
 		}
 	}
 	return s
 }
 
 // holdsVIP reports whether a host holds the virtual IP.
-func (v *seen) holdsVIP(h v1alpha1.Host) bool {
+func (v *statusData) holdsVIP(h v1alpha1.Host) bool {
 	if v.cluster.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {
 		return false
 	}
@@ -333,7 +333,7 @@ func (v *seen) holdsVIP(h v1alpha1.Host) bool {
 }
 
 // probed combines probe results from a host. The result is healthy if all the given probes passed.
-func (v *seen) probed(host string, probes ...resource.Probe) BalancerStatus {
+func (v *statusData) probed(host string, probes ...resource.Probe) BalancerStatus {
 	b := BalancerStatus{Host: host, State: Healthy}
 	if why := v.unreachable(host); why != "" {
 		b.State, b.Why = Unknown, why
@@ -350,14 +350,14 @@ func (v *seen) probed(host string, probes ...resource.Probe) BalancerStatus {
 
 // expiryWarningTime is how long before expiry a certificate is reported. Any apply would have renewed it well before
 // then (see pki.Problem).
-const near = 30 * 24 * time.Hour
+const expiryWarningTime = 30 * 24 * time.Hour
 
 // kubeletDir holds the certificates that kubelets renew themselves, at 70 to 90 % of their lifetime
 // (client-go/util/certificate, v0.37).
-const ofKubelet = "/var/lib/kubelet/"
+const kubeletDir = "/var/lib/kubelet/"
 
 // certificates returns the certificates on a host, with their expiry status.
-func (v *seen) certificates(host string) []CertificateStatus {
+func (v *statusData) certificates(host string) []CertificateStatus {
 	var found []credential.CertificateFound
 	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}.ID(), &found) != "" {
 		return nil
@@ -366,9 +366,9 @@ func (v *seen) certificates(host string) []CertificateStatus {
 	for _, c := range found {
 		s := CertificateStatus{Host: host, State: Healthy, CertificateFound: c}
 		lasts := c.Until.Sub(c.From)
-		limit := min(near, lasts/3)
-		if strings.HasPrefix(c.Path, ofKubelet) {
-			limit = min(near, lasts/10)
+		limit := min(expiryWarningTime, lasts/3)
+		if strings.HasPrefix(c.Path, kubeletDir) {
+			limit = min(expiryWarningTime, lasts/10)
 		}
 		switch left := c.Until.Sub(v.now); {
 		case c.Problem != "" || left <= 0:
@@ -409,11 +409,11 @@ func versions(s Status) []VersionStatus {
 	return list
 }
 
-func (v *seen) workloads() []AddonStatus {
+func (v *statusData) workloads() []AddonStatus {
 	list := []AddonStatus{}
 	for _, w := range v.all.Rollouts(v.cluster, kubeapi.API{}) {
 		s := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name, State: Healthy}
-		if v.asked == "" {
+		if v.apiHost == "" {
 			s.State, s.Why = Unknown, v.noAPI
 		} else if why := v.addons[w.ID().String()]; why != "" {
 			s.State, s.Why = Unhealthy, strings.TrimPrefix(why, fmt.Sprintf("%s %s/%s: ", w.Kind, w.Namespace, w.Name))

@@ -25,7 +25,7 @@ func (s *Session) credible(hosts map[string]facts.Host) map[string]facts.Host {
 		spec := *file.Cluster
 		spec.Hosts = slices.Clone(spec.Hosts)
 		for i, h := range spec.Hosts {
-			spec.Hosts[i].Name = s.nameOf(h.Name)
+			spec.Hosts[i].Name = s.currentName(h.Name)
 		}
 		file = &cluster.Cluster{Cluster: &spec}
 	}
@@ -85,7 +85,7 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 		trust(h.Name)
 	}
 	nameByAddress := map[string]string{}
-	known := remembers(hosts)
+	known := mergedInventory(hosts)
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		h := known[name]
 		if h.Left {

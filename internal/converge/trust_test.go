@@ -71,10 +71,10 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 	}
 	defer s.Close()
 	refused, err := s.rename(t.Context())
-	if err = errors.Join(err, s.meet(t.Context())); err != nil {
+	if err = errors.Join(err, s.connectDeparting(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	hosts, missing := s.here()
+	hosts, missing := s.fileHosts()
 	if in, err = s.steps(t.Context(), hosts); err != nil || len(missing) > 0 {
 		t.Fatal(err, missing)
 	}
@@ -105,19 +105,19 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 		{name: "a worker claims to be a removed worker", listedBy: "cp", entry: old, claimed: true,
 			contacts: true, resets: true, blocksWithMessage: "w1 at 10.0.0.21 reports the machine ID of old"},
 	} {
-		w := topologies(t)["running, nothing changes"].wish(t)
+		w := topologies(t)["running, nothing changes"].input(t)
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				at := map[string]facts.Host{old.Address: of("old", "id")}
+				at := map[string]facts.Host{old.Address: hostInCluster("old", "id")}
 				for _, h := range w.Cluster.Hosts {
 					f := w.Hosts[h.Name]
-					f.Identity = of(h.Name, "id").Identity
+					f.Identity = hostInCluster(h.Name, "id").Identity
 					if c.claimed && h.Name == "w1" {
 						f.Identity.Machine = c.entry.Machine
 					}
 					if strings.HasPrefix(h.Name, c.listedBy) {
 						f.Inventory = inventoryWith(w.Cluster, c.entry)
-					} else if w.Cluster.Carries(h) {
+					} else if w.Cluster.RunsStaticPods(h) {
 						f.Inventory = inventoryWith(w.Cluster)
 					}
 					at[h.Address] = f
@@ -139,9 +139,9 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 
 // A recorded claim would prevent the other host from being removed when it is later dropped from the cluster file.
 func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
-	c, c1 := model(t), of("c1", "x")
+	c, c1 := model(t), hostInCluster("c1", "x")
 	c1.Inventory = inventoryWith(c)
-	all, _ := inventory(c, map[string]facts.Host{"c1": c1, "w1": of("c3", "x")}, nil, nil, nil)
+	all, _ := inventory(c, map[string]facts.Host{"c1": c1, "w1": hostInCluster("c3", "x")}, nil, nil, nil)
 	if got := names(all); !slices.Contains(got, "w1/machine of w1") {
 		t.Errorf("the inventory is %q", got)
 	}
@@ -184,7 +184,7 @@ func TestHostsStayTrustedUntilTheirMemberIsRemoved(t *testing.T) {
 // A former control plane is trusted about its own CA keys, so that they are removed from it. They do not count as a
 // surviving copy.
 func TestCAKeysOnAWorker(t *testing.T) {
-	w := topologies(t)["running, nothing changes"].wish(t)
+	w := topologies(t)["running, nothing changes"].input(t)
 	f := w.Hosts["w1"]
 	f.Kubernetes.CAs = w.Hosts["cp1"].Kubernetes.CAs
 	w.Hosts["w1"] = f
@@ -192,7 +192,7 @@ func TestCAKeysOnAWorker(t *testing.T) {
 	if steps, _ := Standard(everything())(w); !slices.Equal(hostsOf(steps, "no CA keys"), []string{"w1"}) {
 		t.Error("the keys stay on the worker")
 	}
-	if lastKeys(w.Cluster, w.Hosts, []string{"cp1", "cp2", "cp3"}) == nil {
+	if checkKeysSurvive(w.Cluster, w.Hosts, []string{"cp1", "cp2", "cp3"}) == nil {
 		t.Error("all control planes may be reset, because a worker claims to have the keys")
 	}
 }
@@ -210,7 +210,7 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 			return etcd.Members(etcd.MembershipInput{Cluster: w.Cluster, Etcd: w.Cluster.MainEtcd(), Hosts: w.Hosts})
 		}},
 		{"whether an etcd member may be reset", quorum, func(w Input) any {
-			return neededOf(facts.MainEtcd, w.Cluster, w.Hosts, []string{"cp1"}) == nil
+			return checkNoMembers(facts.MainEtcd, w.Cluster, w.Hosts, []string{"cp1"}) == nil
 		}},
 		{"which servers control planes connect to",
 			facts.Kubernetes{Settings: map[string]string{facts.EtcdServers: "https://192.0.2.9:2379"}},
@@ -225,7 +225,7 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 					Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.4-0"}}})
 			}},
 	} {
-		w := wishOf(t, planesFile+workerFile, func(name string, f *facts.Host) {
+		w := inputFor(t, planesFile+workerFile, func(name string, f *facts.Host) {
 			if name != "w1" { // members with data that have lost their quorum
 				f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true},
 					CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
@@ -254,18 +254,18 @@ func TestWorkerDoesNotSelectThePatchVersion(t *testing.T) {
 
 func TestCAOfAWorkerIsNotInstalled(t *testing.T) {
 	c := ringCluster(t, "")
-	keys, path := madeFor(t, c), certificatePath(pki.Kubernetes)
-	worker := having(map[string][]byte{path: slices.Concat(keys[path], madeFor(t, c)[path])})
+	keys, path := freshKeys(t, c), certificatePath(pki.Kubernetes)
+	worker := factsWithKeys(map[string][]byte{path: slices.Concat(keys[path], freshKeys(t, c)[path])})
 
 	restore := newKeyring(machines{}.fetch)
-	restore.saved = maps.Clone(keys)
-	got, problems := restore.see(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": worker})
+	restore.backupFiles = maps.Clone(keys)
+	got, problems := restore.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": worker})
 	if got.Certificates[pki.Kubernetes] != string(keys[path]) || len(problems) > 0 {
 		t.Errorf("a restore does not use the CA of the backup; findings: %v", problems)
 	}
 
-	plane := having(without(keys, path, keyPath(pki.Kubernetes)))
-	_, problems = newKeyring(machines{}.fetch).see(c, map[string]facts.Host{"cp1": plane, "w1": worker})
+	plane := factsWithKeys(without(keys, path, keyPath(pki.Kubernetes)))
+	_, problems = newKeyring(machines{}.fetch).observe(c, map[string]facts.Host{"cp1": plane, "w1": worker})
 	if len(blocking(problems)) == 0 {
 		t.Errorf("only a worker has the CA, and the plan is not blocked: %v", problems)
 	}

@@ -12,13 +12,13 @@ import (
 
 // checkNetworkPolicies warns about NetworkPolicies that are not enforced. It skips the query for the later plans of a
 // run, which are never shown.
-func (s *Session) lookForPolicies(ctx context.Context) []plan.Finding {
+func (s *Session) checkNetworkPolicies(ctx context.Context) []plan.Finding {
 	if s.agreed != nil || !s.o.Cluster.Network.IgnoresPolicies() {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	found, _ := s.askPodTargets(limited) // the steps report an unreachable API
+	found, _ := s.queryPodTargets(limited) // the steps report an unreachable API
 	return unenforced(s.o.Cluster.Network, found)
 }
 

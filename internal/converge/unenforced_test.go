@@ -8,7 +8,7 @@ import (
 
 func TestUnenforcedPolicies(t *testing.T) {
 	w := newWorld(t)
-	w.tried.targets.Policies = []string{"a/p"}
+	w.probes.targets.Policies = []string{"a/p"}
 	w.findsOnly(t, true, "nothing enforces the cluster's NetworkPolicies")
 	w.cluster.Network.Plugin = v1alpha1.NoPlugin
 	w.findsOnly(t, true)

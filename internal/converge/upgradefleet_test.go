@@ -128,7 +128,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	if f.minor {
 		before = "v1.36.8"
 	}
-	w := wishOf(f.t, f.text, func(name string, h *facts.Host) {
+	w := inputFor(f.t, f.text, func(name string, h *facts.Host) {
 		f.names = append(f.names, name)
 		switch {
 		case strings.HasPrefix(name, "w"):
@@ -146,7 +146,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 			is[name] = facts.Kubernetes{Kubelet: true, KubeletVersion: f.kubelet(name, before)}
 		}
 	})
-	with(is, f.members)
+	withEtcdMembers(is, f.members)
 	for name := range f.members {
 		if f.minor && !f.done[name+" etcd"] {
 			is[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.17-0"
@@ -170,7 +170,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 }
 
 // bundleSteps names the steps that a new bundle changes.
-var ofBundle = []string{"kubernetes programs", "container runtime", "images", "etcd", "control plane", "kubelet",
+var bundleSteps = []string{"kubernetes programs", "container runtime", "images", "etcd", "control plane", "kubelet",
 	"cluster records", "kube-proxy", "pod network"}
 
 // kubelet returns the kubelet version of a host.
@@ -186,7 +186,7 @@ func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 	ahead := strings.Contains(f.next, "/")
 	for _, s := range steps {
 		about, isNode := strings.CutPrefix(s.Name, "node ")
-		left := !ahead && slices.Contains(ofBundle, s.Name) && !f.done[s.String()]
+		left := !ahead && slices.Contains(bundleSteps, s.Name) && !f.done[s.String()]
 		switch {
 		case s.Name == controlplane.Step:
 			left = f.serves[s.Host] != f.next

@@ -28,11 +28,11 @@ type Issued struct {
 // connection to that host is lost, it tries the next one. It takes no locks.
 func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) (Issued, error) {
 	var issued Issued
-	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
+	err := s.withAPI(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		certificate, err := client.Certify(ctx, kubeapi.UserCertificate{API: api, Request: request, TTL: ttl})
 		if err == nil {
 			hosts, _ := s.Facts()
-			issued = Issued{Certificate: certificate, CA: s.authority(from.Name), Host: from,
+			issued = Issued{Certificate: certificate, CA: s.clusterCA(from.Name), Host: from,
 				Former: hosts[from.Name].Kubernetes.Keys.Key(rotation.Kubernetes).Retired}
 		}
 		return err
@@ -41,13 +41,13 @@ func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) 
 }
 
 // clusterCA returns a control plane's copy of the CA certificate that signs the API server's certificates.
-func (s *Session) authority(host string) []byte {
+func (s *Session) clusterCA(host string) []byte {
 	hosts, _ := s.Facts()
 	return []byte(hosts[host].Kubernetes.CAs[pki.Kubernetes].Certificate)
 }
 
 // readyControlPlanes returns the control planes whose API servers are ready.
-func answering(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
+func readyControlPlanes(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
 	var list []v1alpha1.Host
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if hosts[h.Name].Kubernetes.API {
@@ -58,7 +58,7 @@ func answering(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host 
 }
 
 // notReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.
-func unready(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
+func notReadyReasons(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
 	var reasons []string
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		why := "the API server is not ready (/readyz)"

@@ -14,7 +14,7 @@ import (
 func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), show func(Status) error) error {
 	trying, stop := context.WithCancel(ctx)
 	var tries errgroup.Group
-	tries.SetLimit(handshakes)
+	tries.SetLimit(maxHandshakes)
 	defer func() {
 		stop()
 		_ = tries.Wait() // errors are stored in the members
@@ -38,19 +38,19 @@ func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), 
 			timer.Stop()
 			return ctx.Err()
 		}
-		if err := s.fleet.ask(ctx); err != nil {
+		if err := s.fleet.refreshFacts(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 // refreshFacts gathers the facts of the connected hosts, without connecting to any others.
-func (f *fleet) ask(ctx context.Context) error {
+func (f *fleet) refreshFacts(ctx context.Context) error {
 	return f.each(ctx, func(m *member) {
-		if m.hold(ctx) != nil {
+		if m.acquire(ctx) != nil {
 			return
 		}
-		defer m.letGo()
+		defer m.release()
 		if f.connectedTo(m) {
 			m.facts, m.err = m.client.Hello(ctx)
 		}
@@ -61,22 +61,22 @@ func (f *fleet) ask(ctx context.Context) error {
 // attempts.
 func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
 	for _, m := range f.members {
-		if err := m.hold(ctx); err != nil {
+		if err := m.acquire(ctx); err != nil {
 			return err
 		}
-		if !f.connectedTo(m) && !m.trying {
+		if !f.connectedTo(m) && !m.connecting {
 			// If the concurrency limit is reached, the next call tries again.
-			m.trying = tries.TryGo(func() error {
+			m.connecting = tries.TryGo(func() error {
 				start := time.Now()
 				client, of, err := f.reach(ctx, m.host)
-				_ = m.hold(context.Background()) // the current user releases the member when its context ends
-				defer m.letGo()
-				m.trying = false
-				_ = f.reached(ctx, m, time.Since(start), client, of, err) // the error is stored in the member
+				_ = m.acquire(context.Background()) // the current user releases the member when its context ends
+				defer m.release()
+				m.connecting = false
+				_ = f.recordAttempt(ctx, m, time.Since(start), client, of, err) // the error is stored in the member
 				return nil
 			})
 		}
-		m.letGo()
+		m.release()
 	}
 	return nil
 }

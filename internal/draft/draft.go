@@ -84,9 +84,9 @@ func File(in Input) (string, error) {
 	if planes < 0 || planes > len(in.Hosts) {
 		return "", tooMany(len(in.Hosts), planes)
 	}
-	hosts := arranged(in.Hosts)
-	named(hosts, planes)
-	inside := inside(hosts)
+	hosts := orderHosts(in.Hosts)
+	assignNames(hosts, planes)
+	inside := internalAddresses(hosts)
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# Kubewright cluster file. \"kubewright explain\" describes all fields,")
@@ -152,22 +152,22 @@ func File(in Input) (string, error) {
 		}
 		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), more, roles)
 	}
-	if len(in.Network.PodRanges) == 0 && ofIPv6(hosts, inside) {
+	if len(in.Network.PodRanges) == 0 && usesIPv6(hosts, inside) {
 		line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
 		in.Network.PodRanges, in.Network.ServiceRanges = []string{"fd00:10:244::/56"}, []string{"fd00:10:96::/112"}
 	}
-	settings, err := object(struct {
+	settings, err := toJSONObject(struct {
 		Network v1alpha1.Network `json:"network"`
 		Kubelet v1alpha1.Kubelet `json:"kubelet"`
 	}{in.Network, in.Kubelet})
 	if err != nil {
 		return "", err
 	}
-	said := []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
+	present := []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if text := InLine(settings[name]); text != "" {
 			line("%s: %s", name, text)
-			said = append(said, name)
+			present = append(present, name)
 		}
 	}
 	c, err := v1alpha1.Parse("cluster.yaml", []byte(b.String()))
@@ -175,7 +175,7 @@ func File(in Input) (string, error) {
 		return "", err
 	}
 	if in.Full {
-		rest, err := everything(c, said)
+		rest, err := remainingFields(c, present)
 		if err != nil {
 			return "", err
 		}
@@ -185,7 +185,7 @@ func File(in Input) (string, error) {
 }
 
 // usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host that has an IP address.
-func ofIPv6(hosts []Host, inside []string) bool {
+func usesIPv6(hosts []Host, inside []string) bool {
 	for i, h := range hosts {
 		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // Parse reports invalid addresses
 		for _, address := range addresses {
@@ -198,7 +198,7 @@ func ofIPv6(hosts []Host, inside []string) bool {
 }
 
 // toJSONObject converts a section of the file to its generic JSON representation.
-func object(v any) (fields map[string]any, err error) {
+func toJSONObject(v any) (fields map[string]any, err error) {
 	content, err := json.Marshal(v)
 	if err == nil {
 		err = json.Unmarshal(content, &fields)
@@ -243,19 +243,19 @@ func quoted(s string) string {
 }
 
 // remainingFields formats all top-level fields that are not in present as comments, with their defaults.
-func everything(c *v1alpha1.Cluster, said []string) (string, error) {
+func remainingFields(c *v1alpha1.Cluster, present []string) (string, error) {
 	s, err := schema.Read(v1alpha1.Schema())
 	if err != nil {
 		return "", err
 	}
-	values, err := object(c)
+	values, err := toJSONObject(c)
 	if err != nil {
 		return "", err
 	}
 	var b strings.Builder
 	w := writer{b: &b, schema: s}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
-		if !slices.Contains(said, name) {
+		if !slices.Contains(present, name) {
 			b.WriteString("\n")
 			w.field("", name, s.Properties[name], values[name])
 		}

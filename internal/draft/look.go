@@ -17,8 +17,8 @@ import (
 // Minimum resources of a control plane node, the same as in kubeadm (ControlPlaneMem and ControlPlaneNumCPU in
 // cmd/kubeadm/app/constants, v1.37).
 const (
-	leastMemory = 1700 << 20 // bytes
-	leastCPUs   = 2
+	minMemory = 1700 << 20 // bytes
+	minCPUs   = 2
 )
 
 // maxName is the maximum length of a host name, which is the Kubernetes limit for the label value that holds it.
@@ -30,20 +30,20 @@ func IsName(s string) bool {
 }
 
 // tooSmall reports whether a host is known to have fewer resources than a control plane node needs.
-func (h Host) small() bool {
-	return h.Found != nil && (h.Found.Memory < leastMemory || h.Found.CPUs < leastCPUs)
+func (h Host) tooSmall() bool {
+	return h.Found != nil && (h.Found.Memory < minMemory || h.Found.CPUs < minCPUs)
 }
 
 // orderHosts moves hosts that are too small to the end, because the first hosts become control plane nodes. If any host
 // has a name, the user's order is assumed to be deliberate and is kept.
-func arranged(hosts []Host) []Host {
+func orderHosts(hosts []Host) []Host {
 	list := slices.Clone(hosts)
 	if !slices.ContainsFunc(list, func(h Host) bool { return h.Name != "" }) {
 		slices.SortStableFunc(list, func(a, b Host) int {
 			switch {
-			case a.small() == b.small():
+			case a.tooSmall() == b.tooSmall():
 				return 0
-			case a.small():
+			case a.tooSmall():
 				return 1
 			}
 			return -1
@@ -54,17 +54,17 @@ func arranged(hosts []Host) []Host {
 
 // assignNames names the hosts that have no name. It uses the machine's own host name if that is unique, and otherwise a
 // name based on the role.
-func named(hosts []Host, planes int) {
-	taken, themselves := map[string]bool{}, map[string]int{}
+func assignNames(hosts []Host, planes int) {
+	taken, hostnameCount := map[string]bool{}, map[string]int{}
 	for _, h := range hosts {
 		names, _ := v1alpha1.Names(h.Name) // Parse reports invalid names
 		for _, name := range names {
 			taken[name] = true
 		}
-		themselves[h.hostname()]++
+		hostnameCount[h.hostname()]++
 	}
 	for i := range hosts {
-		if own := hosts[i].hostname(); hosts[i].Name == "" && own != "" && themselves[own] == 1 && !taken[own] {
+		if own := hosts[i].hostname(); hosts[i].Name == "" && own != "" && hostnameCount[own] == 1 && !taken[own] {
 			hosts[i].Name, taken[own] = own, true
 		}
 	}
@@ -102,7 +102,7 @@ func (h Host) hostname() string {
 // internalAddresses returns, for each host, the internal address to write to the file, or "" if none is needed. One is
 // needed if the given address is not on the host, as with NAT, or if the host is given by name and has several
 // addresses. It chooses the IPv4 address on the default route, because Pods use IPv4 by default.
-func inside(hosts []Host) []string {
+func internalAddresses(hosts []Host) []string {
 	list, times := make([]string, len(hosts)), map[string]int{}
 	for i, h := range hosts {
 		if h.Found == nil {
@@ -150,10 +150,10 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 			list = append(list, fmt.Sprintf("This host has several addresses: %s.", has))
 		}
 	}
-	needs := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", leastCPUs,
-		units.BytesSize(leastMemory))
+	needs := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", minCPUs,
+		units.BytesSize(minMemory))
 	switch {
-	case controlPlane && h.small():
+	case controlPlane && h.tooSmall():
 		list = append(list, "This host is too small: "+needs+".")
 	case moved:
 		list = append(list, "This host was listed first, but is too small for the control plane: "+needs+".")

@@ -11,7 +11,7 @@ import (
 )
 
 // inspectedHost returns a host with gathered facts. If address is an IP address, it is also the host's first address.
-func found(address, hostname string, change func(*facts.Host)) Host {
+func inspectedHost(address, hostname string, change func(*facts.Host)) Host {
 	f := &facts.Host{Hostname: hostname, OS: facts.OS{Name: "Debian GNU/Linux 12 (bookworm)"}, Kernel: "6.1.0-18-amd64",
 		Arch: "amd64", CPUs: 4, Memory: 16 << 30}
 	if a, err := netip.ParseAddr(address); err == nil {
@@ -37,25 +37,25 @@ func small(f *facts.Host) { f.CPUs, f.Memory = 1, 1<<30 }
 func TestLookedAt(t *testing.T) {
 	name := func(n string, h Host) Host { h.Name = n; return h }
 	for golden, hosts := range map[string][]Host{
-		"looked-well": {found("10.0.0.11", "alpha", nil), found("10.0.0.12", "Beta.example.com",
-			addressed("10.0.0.12", "fd00::12", "172.17.0.1")), found("10.0.0.13", "gamma", nil),
-			found("10.0.0.21", "delta", nil)},
+		"looked-well": {inspectedHost("10.0.0.11", "alpha", nil), inspectedHost("10.0.0.12", "Beta.example.com",
+			addressed("10.0.0.12", "fd00::12", "172.17.0.1")), inspectedHost("10.0.0.13", "gamma", nil),
+			inspectedHost("10.0.0.21", "delta", nil)},
 		"looked-odd": {
-			found("10.0.0.11", "debian", small), found("203.0.113.12", "debian", addressed("192.168.7.12", "fd00::12")),
-			found("node3.example.com", "localhost.localdomain", addressed("fd00::13", "10.0.0.13", "10.9.0.13")),
+			inspectedHost("10.0.0.11", "debian", small), inspectedHost("203.0.113.12", "debian", addressed("192.168.7.12", "fd00::12")),
+			inspectedHost("node3.example.com", "localhost.localdomain", addressed("fd00::13", "10.0.0.13", "10.9.0.13")),
 			{Address: "10.0.0.14", Unreachable: "10.0.0.14:22: no route to host.\nIs it on?"},
-			found("10.0.0.15", "w2", func(f *facts.Host) {
+			inspectedHost("10.0.0.15", "w2", func(f *facts.Host) {
 				f.Identity = facts.Identity{Cluster: "2c4e", ClusterName: "old"}
 			}),
-			found("10.0.0.16", "a_b", func(f *facts.Host) {
+			inspectedHost("10.0.0.16", "a_b", func(f *facts.Host) {
 				f.Carries, f.OS.Name = []string{"docker.service", "kubelet.service"}, "My Linux\nname: other # \x1b[31m"
 			}),
-			found("node7.example.com", "seven", addressed("10.0.0.17")),
+			inspectedHost("node7.example.com", "seven", addressed("10.0.0.17")),
 		},
-		"looked-named": {name("cp", found("10.0.0.11", "alpha", small)), found("10.0.0.12", "cp", nil),
-			found("10.0.0.13", "alpha", nil), found("10.0.0.21", "w1", small), {Address: "10.0.0.22"}},
-		"looked-routed": {found("203.0.113.11", "", addressed("10.0.2.15")),
-			found("203.0.113.12", "", addressed("10.0.2.15")), found("203.0.113.13", "", addressed("fd00::13"))},
+		"looked-named": {name("cp", inspectedHost("10.0.0.11", "alpha", small)), inspectedHost("10.0.0.12", "cp", nil),
+			inspectedHost("10.0.0.13", "alpha", nil), inspectedHost("10.0.0.21", "w1", small), {Address: "10.0.0.22"}},
+		"looked-routed": {inspectedHost("203.0.113.11", "", addressed("10.0.2.15")),
+			inspectedHost("203.0.113.12", "", addressed("10.0.2.15")), inspectedHost("203.0.113.13", "", addressed("fd00::13"))},
 	} {
 		t.Run(golden, func(t *testing.T) { sameFile(t, golden, Input{Name: "prod", Hosts: hosts}) })
 	}
@@ -72,9 +72,9 @@ func TestNamed(t *testing.T) {
 	} {
 		var hosts []Host
 		for i, hostname := range strings.Fields(c.hostnames) {
-			hosts = append(hosts, found("10.0.0.1"+string(rune('0'+i)), hostname, nil))
+			hosts = append(hosts, inspectedHost("10.0.0.1"+string(rune('0'+i)), hostname, nil))
 		}
-		named(hosts, 3)
+		assignNames(hosts, 3)
 		var got []string
 		for _, h := range hosts {
 			got = append(got, h.Name)
@@ -87,19 +87,19 @@ func TestNamed(t *testing.T) {
 
 // Hosts keep their order, except that hosts that are too small move to the end.
 func TestArranged(t *testing.T) {
-	list := []Host{found("10.0.0.11", "a", small), {Address: "10.0.0.12", Unreachable: "no route to host"},
-		found("10.0.0.13", "c", nil), found("10.0.0.14", "d", small), found("10.0.0.15", "e", nil)}
+	list := []Host{inspectedHost("10.0.0.11", "a", small), {Address: "10.0.0.12", Unreachable: "no route to host"},
+		inspectedHost("10.0.0.13", "c", nil), inspectedHost("10.0.0.14", "d", small), inspectedHost("10.0.0.15", "e", nil)}
 	order := func(list []Host) (s string) {
 		for _, h := range list {
 			s += h.Address[len(h.Address)-1:]
 		}
 		return s
 	}
-	if got := order(arranged(list)); got != "23514" {
+	if got := order(orderHosts(list)); got != "23514" {
 		t.Errorf("hosts are in the order %s", got)
 	}
 	list[4].Name = "worker"
-	if got := order(arranged(list)); got != "12345" {
+	if got := order(orderHosts(list)); got != "12345" {
 		t.Errorf("explicitly named hosts were reordered to %s", got)
 	}
 }
@@ -108,7 +108,7 @@ func TestArranged(t *testing.T) {
 func TestLookingChangesNothingElse(t *testing.T) {
 	var looked []Host
 	for _, h := range hosts(5) {
-		looked = append(looked, found(h.Address, "", nil))
+		looked = append(looked, inspectedHost(h.Address, "", nil))
 	}
 	parse := func(in Input) *v1alpha1.Cluster {
 		text, err := File(in)

@@ -23,7 +23,7 @@ import (
 )
 
 // stubMember is a gRPC server that returns the responses that a test sets.
-type answering struct {
+type stubMember struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedKVServer
 	pb.UnimplementedMaintenanceServer
@@ -39,15 +39,15 @@ type answering struct {
 	hashed    []int64
 }
 
-func (a *answering) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+func (a *stubMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	return a.status, a.refuses["status"]
 }
 
-func (a *answering) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+func (a *stubMember) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	return &pb.MemberListResponse{Members: a.members}, a.refuses["members"]
 }
 
-func (a *answering) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (a *stubMember) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	a.asked = append(a.asked, r)
 	if a.written != nil {
 		return a.history(r.Revision)
@@ -55,7 +55,7 @@ func (a *answering) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeRespo
 	return &pb.RangeResponse{Header: a.status.Header, Count: a.stored}, a.refuses[string(r.Key)]
 }
 
-func (a *answering) history(at int64) (*pb.RangeResponse, error) {
+func (a *stubMember) history(at int64) (*pb.RangeResponse, error) {
 	if at != 0 && at < a.forgotten {
 		return nil, rpctypes.ErrGRPCCompacted
 	}
@@ -70,13 +70,13 @@ func (a *answering) history(at int64) (*pb.RangeResponse, error) {
 	return reply, nil
 }
 
-func (a *answering) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
+func (a *stubMember) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	a.hashed = append(a.hashed, r.Revision)
 	return &pb.HashKVResponse{Header: a.status.Header, Hash: 7, CompactRevision: 20}, a.refuses["hash"]
 }
 
 // serve starts the member, and returns its URL, client credentials and a function that stops it.
-func (a *answering) serve(t *testing.T) (at string, config *tls.Config, stop func()) {
+func (a *stubMember) serve(t *testing.T) (at string, config *tls.Config, stop func()) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

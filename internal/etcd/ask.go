@@ -28,7 +28,7 @@ const (
 
 // withConnection calls do with a new connection to the member at a URL, and then closes it. Like API servers, it uses
 // no proxy.
-func connected(config *tls.Config, member string, do func(c *grpc.ClientConn) error) error {
+func withConnection(config *tls.Config, member string, do func(c *grpc.ClientConn) error) error {
 	u, err := url.Parse(member)
 	if err != nil {
 		return err
@@ -43,13 +43,13 @@ func connected(config *tls.Config, member string, do func(c *grpc.ClientConn) er
 }
 
 // call makes a request with the default timeout. It translates etcd's errors with translateError.
-func ask[Asked, Answer any](ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error),
+func call[Asked, Answer any](ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error),
 	asked Asked) (Answer, error) {
-	return askWithin(ctx, answerTime, by, asked)
+	return callWithin(ctx, answerTime, by, asked)
 }
 
 // callWithin is like call, with a different timeout.
-func askWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
+func callWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
 	by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked) (Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -62,7 +62,7 @@ func askWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
 		return answer, fmt.Errorf("no response within %v", limit)
 	}
-	return answer, refusal(err)
+	return answer, translateError(err)
 }
 
 // read is like call, for read-only requests that need a leader. During an election, even a healthy member rejects them,
@@ -75,7 +75,7 @@ func read[Asked, Answer any](
 	tick := time.NewTicker(electionPause)
 	defer tick.Stop()
 	for {
-		answer, err := ask(ctx, by, asked)
+		answer, err := call(ctx, by, asked)
 		if !errors.Is(err, errNoLeader) && !errors.Is(err, errLeaderChanged) {
 			return answer, err
 		}
@@ -90,7 +90,7 @@ func read[Asked, Answer any](
 }
 
 // errorText returns the message of a gRPC error without transport details.
-func plainly(err error) string {
+func errorText(err error) string {
 	said := status.Convert(err)
 	if said.Code() != codes.Unavailable {
 		return strings.TrimPrefix(said.Message(), "etcdserver: ")

@@ -54,12 +54,12 @@ type Member struct {
 
 // GetStatus queries the member at a URL ("https://127.0.0.1:2379"). It fails if the member does not even report its
 // identity.
-func Ask(ctx context.Context, config *tls.Config, member string) (s Status, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
+func GetStatus(ctx context.Context, config *tls.Config, member string) (s Status, err error) {
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
 		// Check health first, because that waits for an election to finish. Until then, the status names the old leader
 		// or none.
 		why := unhealthy(ctx, c)
-		said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+		said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func alarms(errors []string) []string {
 // check alarms.
 func Unhealthy(ctx context.Context, config *tls.Config, member string) string {
 	var why string
-	if err := connected(config, member, func(c *grpc.ClientConn) error {
+	if err := withConnection(config, member, func(c *grpc.ClientConn) error {
 		why = unhealthy(ctx, c)
 		return nil
 	}); err != nil {

@@ -19,31 +19,31 @@ func TestAsk(t *testing.T) {
 		Quota: 8589934592, Members: members}
 	for _, c := range []struct {
 		name   string
-		says   func(a *answering)
+		says   func(a *stubMember)
 		change func(s *etcd.Status)
 		fails  string
 	}{
-		{"healthy", func(*answering) {}, func(*etcd.Status) {}, ""},
-		{"alarms", func(a *answering) {
+		{"healthy", func(*stubMember) {}, func(*etcd.Status) {}, ""},
+		{"alarms", func(a *stubMember) {
 			a.status.Errors = []string{"memberID:1 alarm:NOSPACE ", "memberID:2 alarm:NOSPACE "}
 		}, func(s *etcd.Status) { s.Alarms = []string{"NOSPACE"} }, ""},
-		{"alone", func(a *answering) {
+		{"alone", func(a *stubMember) {
 			a.status.Leader, a.status.Errors = 0, []string{"etcdserver: no leader"}
 			a.refuses = map[string]error{"health": rpctypes.ErrGRPCNoLeader}
 		}, func(s *etcd.Status) { s.Leader, s.Unhealthy = "", "no leader" }, ""},
-		{"learner", func(a *answering) {
+		{"learner", func(a *stubMember) {
 			a.status.IsLearner = true
 			a.refuses = map[string]error{"members": rpctypes.ErrGRPCNotSupportedForLearner,
 				"health": rpctypes.ErrGRPCNotSupportedForLearner}
 		}, func(s *etcd.Status) { s.Learner, s.Members = true, nil }, ""},
-		{"refuses", func(a *answering) { a.refuses = map[string]error{"status": rpctypes.ErrGRPCStopped} }, nil,
+		{"refuses", func(a *stubMember) { a.refuses = map[string]error{"status": rpctypes.ErrGRPCStopped} }, nil,
 			"server stopped"},
-		{"member list fails", func(a *answering) { a.refuses = map[string]error{"members": rpctypes.ErrGRPCStopped} },
+		{"member list fails", func(a *stubMember) { a.refuses = map[string]error{"members": rpctypes.ErrGRPCStopped} },
 			nil, "server stopped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel() // one case waits for an election that never ends
-			member := &answering{
+			member := &stubMember{
 				status: &pb.StatusResponse{Header: &pb.ResponseHeader{MemberId: cp1}, Version: "3.7.3", DbSize: 20480,
 					DbSizeQuota: 8 << 30, Leader: cp1},
 				members: []*pb.Member{{ID: cp1, Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"},
@@ -51,7 +51,7 @@ func TestAsk(t *testing.T) {
 			}
 			c.says(member)
 			at, config, _ := member.serve(t)
-			got, err := etcd.Ask(t.Context(), config, at)
+			got, err := etcd.GetStatus(t.Context(), config, at)
 			if c.fails != "" {
 				if err == nil || err.Error() != c.fails || !reflect.DeepEqual(got, etcd.Status{}) {
 					t.Errorf("got %+v, %v", got, err)
@@ -68,9 +68,9 @@ func TestAsk(t *testing.T) {
 }
 
 func TestAskNobody(t *testing.T) {
-	at, config, stop := (&answering{}).serve(t)
+	at, config, stop := (&stubMember{}).serve(t)
 	stop()
-	if _, err := etcd.Ask(t.Context(), config, at); err == nil ||
+	if _, err := etcd.GetStatus(t.Context(), config, at); err == nil ||
 		!strings.HasSuffix(err.Error(), "connection refused") || strings.Contains(err.Error(), "desc") {
 		t.Errorf("got %v", err)
 	}

@@ -24,8 +24,8 @@ var ErrNoHash = errors.New("the member has no stored hash for the revision")
 // hash at each compaction, which API servers trigger every 5 minutes, and keep the last ten (hashStorage in etcd's
 // mvcc). API servers write the compacted revision to compactKey. The result is the second most recent one; HashAt
 // explains why.
-func Hashed(ctx context.Context, config *tls.Config, member string) (revision int64, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
+func HashedRevision(ctx context.Context, config *tls.Config, member string) (revision int64, err error) {
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
 		ask := func(at int64) (*pb.RangeResponse, error) {
 			return read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: at})
 		}
@@ -47,8 +47,8 @@ func Hashed(ctx context.Context, config *tls.Config, member string) (revision in
 // database and serve no requests meanwhile (42 s for 2 GB). HashAt therefore requests only revisions that are already
 // compacted, whose hash can no longer be computed.
 func HashAt(ctx context.Context, config *tls.Config, member string, revision int64) (h Hash, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
-		_, err := ask(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: revision,
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
+		_, err := call(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: revision,
 			Serializable: true})
 		if err == nil {
 			return ErrNoHash // the revision is not compacted yet
@@ -56,7 +56,7 @@ func HashAt(ctx context.Context, config *tls.Config, member string, revision int
 		if !errors.Is(err, errCompacted) {
 			return err
 		}
-		said, err := ask(ctx, pb.NewMaintenanceClient(c).HashKV, &pb.HashKVRequest{Revision: revision})
+		said, err := call(ctx, pb.NewMaintenanceClient(c).HashKV, &pb.HashKVRequest{Revision: revision})
 		if errors.Is(err, errCompacted) {
 			return ErrNoHash
 		}

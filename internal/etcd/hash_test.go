@@ -13,7 +13,7 @@ import (
 
 // TestHash checks that a member is never made to compute a hash, which would block all its requests.
 func TestHash(t *testing.T) {
-	member := &answering{status: &pb.StatusResponse{Header: &pb.ResponseHeader{}}, written: map[int64]string{}}
+	member := &stubMember{status: &pb.StatusResponse{Header: &pb.ResponseHeader{}}, written: map[int64]string{}}
 	at, config, _ := member.serve(t)
 	for _, now := range []struct {
 		revision int64
@@ -21,7 +21,7 @@ func TestHash(t *testing.T) {
 		hashed   int64
 	}{{30, "0", 0}, {60, "20", 0}, {90, "50", 20}, {120, "80", 50}} {
 		member.written[now.revision] = now.value
-		if got, err := etcd.Hashed(t.Context(), config.Clone(), at); err != nil || got != now.hashed {
+		if got, err := etcd.HashedRevision(t.Context(), config.Clone(), at); err != nil || got != now.hashed {
 			t.Errorf("at revision %d: hashed revision = %d, %v; want %d", now.revision, got, err, now.hashed)
 		}
 	}

@@ -25,9 +25,9 @@ func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.S
 		end := []byte(prefix)
 		end[len(end)-1]++
 		from, at, going := []byte(prefix), int64(0), true
-		err := connected(config, member, func(c *grpc.ClientConn) error {
+		err := withConnection(config, member, func(c *grpc.ClientConn) error {
 			for going {
-				page, err := ask(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: from, RangeEnd: end,
+				page, err := call(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: from, RangeEnd: end,
 					KeysOnly: true, Serializable: true, Limit: keysAtOnce, Revision: at})
 				if err != nil {
 					return err

@@ -21,9 +21,9 @@ const lockTime = 2 * time.Minute
 // without one.
 func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 	do func(ctx context.Context) error) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		leases := pb.NewLeaseClient(c)
-		lease, err := ask(ctx, leases.LeaseGrant, &pb.LeaseGrantRequest{TTL: int64(lockTime / time.Second)})
+		lease, err := call(ctx, leases.LeaseGrant, &pb.LeaseGrantRequest{TTL: int64(lockTime / time.Second)})
 		if errors.Is(err, errNoWrites) {
 			return do(ctx)
 		}
@@ -34,13 +34,13 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		kept := make(chan struct{})
 		go func() {
 			defer close(kept)
-			stop(keep(ctx, leases, lease.ID))
+			stop(keepAlive(ctx, leases, lease.ID))
 		}()
 		defer func() {
 			stop(nil)
 			<-kept
 			// Revoking the lease releases the lock. If the request fails, the lease expires.
-			_, _ = ask(context.WithoutCancel(ctx), leases.LeaseRevoke, &pb.LeaseRevokeRequest{ID: lease.ID})
+			_, _ = call(context.WithoutCancel(ctx), leases.LeaseRevoke, &pb.LeaseRevokeRequest{ID: lease.ID})
 		}()
 		if err := lock(ctx, c, []byte(key), []byte(holder), lease.ID); err != nil {
 			return cause(ctx, err)
@@ -60,7 +60,7 @@ func cause(ctx context.Context, err error) error {
 // lock waits until it can create the key.
 func lock(ctx context.Context, c *grpc.ClientConn, key, holder []byte, lease int64) error {
 	for {
-		said, err := ask(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
+		said, err := call(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
 			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
 				TargetUnion: &pb.Compare_CreateRevision{}}},
 			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key,
@@ -81,19 +81,19 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) 
 	defer cancel()
 	watch, err := pb.NewWatchClient(c).Watch(ctx)
 	if err != nil {
-		return refusal(err)
+		return translateError(err)
 	}
 	r := &pb.WatchCreateRequest{Key: key, StartRevision: from,
 		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
 	if err := watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
 		CreateRequest: r}}); err != nil && !errors.Is(err, io.EOF) {
-		return refusal(err)
+		return translateError(err)
 	}
 	for {
 		said, err := watch.Recv()
 		switch {
 		case err != nil:
-			return refusal(err)
+			return translateError(err)
 		case said.Canceled:
 			return nil // the revision was compacted, so the caller checks again
 		case len(said.Events) > 0:
@@ -103,10 +103,10 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) 
 }
 
 // keepAlive renews a lease until ctx is done. It returns an error if the lease is lost.
-func keep(ctx context.Context, leases pb.LeaseClient, id int64) error {
+func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 	stream, err := leases.LeaseKeepAlive(ctx)
 	if err != nil {
-		return lost(refusal(err))
+		return lost(translateError(err))
 	}
 	tick := time.NewTicker(lockTime / 3)
 	defer tick.Stop()
@@ -117,14 +117,14 @@ func keep(ctx context.Context, leases pb.LeaseClient, id int64) error {
 		case <-tick.C:
 		}
 		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil && !errors.Is(err, io.EOF) {
-			return lost(refusal(err))
+			return lost(translateError(err))
 		}
 		said, err := stream.Recv()
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			return lost(refusal(err))
+			return lost(translateError(err))
 		case said.TTL <= 0:
 			return lost(errors.New("its lease expired"))
 		}

@@ -13,7 +13,7 @@ import (
 // Members returns the current member list with a linearizable read. It fails on a learner and on a member without
 // quorum.
 func Members(ctx context.Context, config *tls.Config, member string) (members []Member, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
 		members, err = list(ctx, c, true)
 		return err
 	})
@@ -41,8 +41,8 @@ func memberOf(m *pb.Member) Member {
 // with the initial cluster state "existing". This and the following requests may be sent to any voting member. Its
 // errors include ErrTooManyLearners, ErrExists and ErrUnhealthy.
 func AddLearner(ctx context.Context, config *tls.Config, member string, peerURLs []string) (added Member, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
-		said, err := ask(ctx, pb.NewClusterClient(c).MemberAdd, &pb.MemberAddRequest{PeerURLs: peerURLs,
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
+		said, err := call(ctx, pb.NewClusterClient(c).MemberAdd, &pb.MemberAddRequest{PeerURLs: peerURLs,
 			IsLearner: true})
 		if err == nil {
 			added = memberOf(said.Member)
@@ -56,7 +56,7 @@ func AddLearner(ctx context.Context, config *tls.Config, member string, peerURLs
 // ErrUnhealthy.
 func Promote(ctx context.Context, config *tls.Config, member, id string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
-		_, err := ask(ctx, pb.NewClusterClient(c).MemberPromote, &pb.MemberPromoteRequest{ID: number})
+		_, err := call(ctx, pb.NewClusterClient(c).MemberPromote, &pb.MemberPromoteRequest{ID: number})
 		return err
 	})
 }
@@ -65,7 +65,7 @@ func Promote(ctx context.Context, config *tls.Config, member, id string) error {
 // ErrUnhealthy. A request that times out may still take effect.
 func Remove(ctx context.Context, config *tls.Config, member, id string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
-		_, err := ask(ctx, pb.NewClusterClient(c).MemberRemove, &pb.MemberRemoveRequest{ID: number})
+		_, err := call(ctx, pb.NewClusterClient(c).MemberRemove, &pb.MemberRemoveRequest{ID: number})
 		return err
 	})
 }
@@ -73,7 +73,7 @@ func Remove(ctx context.Context, config *tls.Config, member, id string) error {
 // UpdatePeers changes a member's peer URLs. Its errors include ErrNotFound and ErrExists.
 func UpdatePeers(ctx context.Context, config *tls.Config, member, id string, peerURLs []string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
-		_, err := ask(ctx, pb.NewClusterClient(c).MemberUpdate, &pb.MemberUpdateRequest{ID: number, PeerURLs: peerURLs})
+		_, err := call(ctx, pb.NewClusterClient(c).MemberUpdate, &pb.MemberUpdateRequest{ID: number, PeerURLs: peerURLs})
 		return err
 	})
 }
@@ -82,7 +82,7 @@ func UpdatePeers(ctx context.Context, config *tls.Config, member, id string, pee
 // be sent to the leader; other members return ErrNotLeader.
 func MoveLeader(ctx context.Context, config *tls.Config, leader, to string) error {
 	return change(config, leader, to, func(c *grpc.ClientConn, number uint64) error {
-		_, err := ask(ctx, pb.NewMaintenanceClient(c).MoveLeader, &pb.MoveLeaderRequest{TargetID: number})
+		_, err := call(ctx, pb.NewMaintenanceClient(c).MoveLeader, &pb.MoveLeaderRequest{TargetID: number})
 		return err
 	})
 }
@@ -93,5 +93,5 @@ func change(config *tls.Config, member, id string, do func(c *grpc.ClientConn, n
 	if err != nil {
 		return fmt.Errorf("invalid etcd member ID %q: expected a hexadecimal number", id)
 	}
-	return connected(config, member, func(c *grpc.ClientConn) error { return do(c, number) })
+	return withConnection(config, member, func(c *grpc.ClientConn) error { return do(c, number) })
 }

@@ -36,7 +36,7 @@ func TestLifeOfAMember(t *testing.T) {
 		list[3].Name != "cp4" || len(list[3].ClientURLs) != 1 {
 		t.Fatalf("members = %+v, %v; want %+v", list, err, c.Members())
 	}
-	if s, err := etcd.Ask(t.Context(), config, c.URL("cp4")); err != nil || !s.Learner || s.ID != added.ID ||
+	if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp4")); err != nil || !s.Learner || s.ID != added.ID ||
 		s.Leader != c.ID("cp1") {
 		t.Fatalf("status of the learner = %+v, %v", s, err)
 	}
@@ -132,7 +132,7 @@ func TestMembersWithoutAQuorum(t *testing.T) {
 	if list, err := etcd.Members(t.Context(), config, c.URL("cp1")); err == nil {
 		t.Errorf("with one of three members: got %+v, want an error", list)
 	}
-	if s, err := etcd.Ask(t.Context(), config, c.URL("cp1")); err != nil || len(s.Members) != 3 || s.Leader != "" ||
+	if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp1")); err != nil || len(s.Members) != 3 || s.Leader != "" ||
 		s.Unhealthy != "no leader" {
 		t.Errorf("status without quorum = %+v, %v", s, err)
 	}
@@ -150,7 +150,7 @@ func TestElection(t *testing.T) {
 			}
 			return message
 		})
-		if s, err := etcd.Ask(t.Context(), config, c.URL("cp3")); err != nil || s.Unhealthy != "" ||
+		if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp3")); err != nil || s.Unhealthy != "" ||
 			s.Leader != c.ID("cp2") {
 			t.Errorf("%s: got %+v, %v", message, s, err)
 		}

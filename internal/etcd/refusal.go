@@ -37,7 +37,7 @@ var (
 )
 
 // translateError converts a gRPC error to one of the errors above. The gRPC status codes alone do not distinguish them.
-func refusal(err error) error {
+func translateError(err error) error {
 	switch rpctypes.Error(err) {
 	case rpctypes.ErrMemberLearnerNotReady:
 		return ErrNotInSync
@@ -51,7 +51,7 @@ func refusal(err error) error {
 	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
 		return ErrExists
 	case rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrUnhealthy:
-		return fmt.Errorf("%w: %s", ErrUnhealthy, plainly(err))
+		return fmt.Errorf("%w: %s", ErrUnhealthy, errorText(err))
 	case rpctypes.ErrNotLeader:
 		return ErrNotLeader
 	case rpctypes.ErrNoLeader:
@@ -61,9 +61,9 @@ func refusal(err error) error {
 	case rpctypes.ErrCompacted:
 		return errCompacted
 	case rpctypes.ErrNoSpace, rpctypes.ErrCorrupt:
-		return fmt.Errorf("%w: %s", errNoWrites, plainly(err))
+		return fmt.Errorf("%w: %s", errNoWrites, errorText(err))
 	case rpctypes.ErrPermissionDenied:
 		return errDenied
 	}
-	return errors.New(plainly(err))
+	return errors.New(errorText(err))
 }

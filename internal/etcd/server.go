@@ -34,22 +34,22 @@ type Server struct {
 }
 
 // QueryServer returns a member's status and the number of keys below a prefix ("/registry").
-func AskServer(ctx context.Context, config *tls.Config, at, prefix string) Server {
+func QueryServer(ctx context.Context, config *tls.Config, at, prefix string) Server {
 	s := Server{URL: at}
-	if err := connected(config, at, func(c *grpc.ClientConn) error { return s.ask(ctx, c, prefix) }); err != nil {
+	if err := withConnection(config, at, func(c *grpc.ClientConn) error { return s.query(ctx, c, prefix) }); err != nil {
 		s.Unhealthy = err.Error()
 	}
 	return s
 }
 
-func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) error {
-	said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+func (s *Server) query(ctx context.Context, c *grpc.ClientConn, prefix string) error {
+	said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 	switch {
 	case errors.Is(err, errDenied): // some versions require the root role for this, which API servers do not need
 	case err != nil:
 		return err
 	default:
-		s.is(said.Header)
+		s.setIdentity(said.Header)
 		s.Version, s.Size, s.Quota, s.Alarms = said.Version, said.DbSize, said.DbSizeQuota, alarms(said.Errors)
 		if said.Leader != 0 {
 			s.Leader = hex(said.Leader)
@@ -61,7 +61,7 @@ func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) err
 	if err != nil {
 		return err
 	}
-	s.is(stored.Header)
+	s.setIdentity(stored.Header)
 	s.Holds = stored.Count
 	// API servers store their compaction progress outside every prefix. A user who cannot read that key most likely
 	// cannot write it either, and the database would then grow until it is full.
@@ -73,7 +73,7 @@ func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) err
 }
 
 // setIdentity records the cluster and member IDs from a response.
-func (s *Server) is(by *pb.ResponseHeader) {
+func (s *Server) setIdentity(by *pb.ResponseHeader) {
 	s.Cluster, s.ID = hex(by.GetClusterId()), hex(by.GetMemberId())
 }
 
@@ -83,7 +83,7 @@ const compactKey = "compact_rev_key"
 
 // DistinctClusters groups the servers' URLs by etcd cluster ID. It returns nil unless they belong to more than one
 // cluster. Servers with an unknown cluster ID are ignored.
-func Apart(servers []Server) [][]string {
+func DistinctClusters(servers []Server) [][]string {
 	var clusters []string
 	var all [][]string
 	for _, s := range servers {

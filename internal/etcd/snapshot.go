@@ -17,22 +17,22 @@ import (
 
 // snapshotIdleTimeout is how long a member may send no snapshot data. It first flushes its memory to disk, which took
 // over 30 s after 2 GB had been written on a slow disk.
-const snapshotSilence = 5 * time.Minute
+const snapshotIdleTimeout = 5 * time.Minute
 
 // Snapshot streams a consistent snapshot of a member: its database file followed by a checksum, as "etcdutl snapshot
 // restore" expects. The function take receives the stream and its size in bytes.
 func Snapshot(ctx context.Context, config *tls.Config, member string,
 	take func(size int64, state io.Reader) error) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
 		stream, err := pb.NewMaintenanceClient(c).Snapshot(ctx, &pb.SnapshotRequest{})
 		if err != nil {
-			return refusal(err)
+			return translateError(err)
 		}
 		s := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
-			watchdog := time.AfterFunc(snapshotSilence,
-				func() { stop(fmt.Errorf("the member sent no snapshot data for %v", snapshotSilence)) })
+			watchdog := time.AfterFunc(snapshotIdleTimeout,
+				func() { stop(fmt.Errorf("the member sent no snapshot data for %v", snapshotIdleTimeout)) })
 			defer watchdog.Stop()
 			m, err := stream.Recv()
 			switch {
@@ -41,7 +41,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
 			}
-			return nil, refusal(err)
+			return nil, translateError(err)
 		}}
 		first, err := s.receive()
 		if errors.Is(err, io.EOF) {

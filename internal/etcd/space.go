@@ -24,13 +24,13 @@ const rewriteTime = 30 * time.Minute
 
 // Compact drops all revisions except the current one. It returns when the queried member has finished.
 func Compact(ctx context.Context, config *tls.Config, member string) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		kv := pb.NewKVClient(c)
 		now, err := read(ctx, kv.Range, &pb.RangeRequest{Key: []byte(compactKey), CountOnly: true})
 		if err != nil {
 			return err
 		}
-		_, err = askWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: now.Header.Revision,
+		_, err = callWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: now.Header.Revision,
 			Physical: true})
 		if errors.Is(err, errCompacted) { // etcd returns this once the earlier compaction has finished
 			return nil
@@ -41,8 +41,8 @@ func Compact(ctx context.Context, config *tls.Config, member string) error {
 
 // Defragment makes a member copy the used part of its database to a new file. The member serves no requests meanwhile.
 func Defragment(ctx context.Context, config *tls.Config, member string) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
-		_, err := askWithin(ctx, rewriteTime, pb.NewMaintenanceClient(c).Defragment, &pb.DefragmentRequest{})
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
+		_, err := callWithin(ctx, rewriteTime, pb.NewMaintenanceClient(c).Defragment, &pb.DefragmentRequest{})
 		return err
 	})
 }
@@ -50,14 +50,14 @@ func Defragment(ctx context.Context, config *tls.Config, member string) error {
 // DisarmNoSpace disarms NOSPACE for each member that raised it. Unlike "etcdctl alarm disarm", it leaves other alarms
 // active.
 func DisarmNoSpace(ctx context.Context, config *tls.Config, member string) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		alarm := pb.NewMaintenanceClient(c).Alarm
 		raised, err := read(ctx, alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_GET, Alarm: pb.AlarmType_NOSPACE})
 		if err != nil {
 			return err
 		}
 		for _, a := range raised.Alarms {
-			if _, err := ask(ctx, alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID,
+			if _, err := call(ctx, alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID,
 				Alarm: pb.AlarmType_NOSPACE}); err != nil {
 				return fmt.Errorf("member %s: %w", hex(a.MemberID), err)
 			}

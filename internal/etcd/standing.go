@@ -9,7 +9,7 @@ import (
 )
 
 // Progress describes how up to date a member's data is.
-type Standing struct {
+type Progress struct {
 	URL string
 	// ID and Leader are hexadecimal member IDs. Leader is empty if there is no leader.
 	ID, Leader string
@@ -24,13 +24,13 @@ type Standing struct {
 }
 
 // GetProgress queries how up to date a member's data is.
-func Stand(ctx context.Context, config *tls.Config, member string) (s Standing, err error) {
-	err = connected(config, member, func(c *grpc.ClientConn) error {
-		said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+func GetProgress(ctx context.Context, config *tls.Config, member string) (s Progress, err error) {
+	err = withConnection(config, member, func(c *grpc.ClientConn) error {
+		said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 		if err != nil {
 			return err
 		}
-		s = Standing{
+		s = Progress{
 			URL: member, ID: hex(said.Header.MemberId), Learner: said.IsLearner, Version: said.Version,
 			Revision: said.Header.Revision, Applied: said.RaftAppliedIndex, Size: said.DbSize,
 		}

@@ -16,7 +16,7 @@ const valuesAtOnce = 64
 // linearizable but may span several revisions: every value is at least as recent as the call.
 func Values(ctx context.Context, config *tls.Config, member, prefix string,
 	each func(key string, value []byte) bool) error {
-	return connected(config, member, func(c *grpc.ClientConn) error {
+	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		large := func(ctx context.Context, r *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
 			return pb.NewKVClient(c).Range(ctx, r, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 		}

@@ -68,9 +68,9 @@ func (f *field) at(path string) *field {
 func (f *field) next() *field { return f.child("#" + strconv.Itoa(len(f.kids))) }
 
 // isSet reports whether the field or any descendant has a value and will be written.
-func (f *field) stated() bool {
+func (f *field) isSet() bool {
 	for _, k := range f.kids {
-		if k.stated() {
+		if k.isSet() {
 			return true
 		}
 	}
@@ -111,7 +111,7 @@ func (f *field) typed(text string, quoted bool) (value any, want string) {
 	if kind == reflect.String || kind == reflect.Interface && quoted {
 		return text, ""
 	}
-	if b, ok := truth(text); ok && (kind == reflect.Bool || kind == reflect.Interface) {
+	if b, ok := parseBool(text); ok && (kind == reflect.Bool || kind == reflect.Interface) {
 		return b, ""
 	}
 	if i, err := strconv.ParseInt(text, 10, 64); err == nil && (kind == reflect.Int || kind == reflect.Interface) {
@@ -132,7 +132,7 @@ func (f *field) typed(text string, quoted bool) (value any, want string) {
 }
 
 // setAll sets fields to constants, given as "path=value path=value".
-func (f *field) say(settings string, from ...*node) {
+func (f *field) setAll(settings string, from ...*node) {
 	for setting := range strings.FieldsSeq(settings) {
 		path, value, _ := strings.Cut(setting, "=")
 		f.at(path).set(value, from...)

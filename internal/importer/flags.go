@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var flagForm = form(`(?s)^--?([a-z][a-z0-9_-]*)(?:[= ]\s*(.*))?$`)
+var flagPattern = lazyRegexp(`(?s)^--?([a-z][a-z0-9_-]*)(?:[= ]\s*(.*))?$`)
 
 // flags returns an action that applies rules to command-line flags. The flags may be a map, a list of name and value
 // objects, a list of --name=value strings or a single command line. Each flag becomes its own node, so that the report
@@ -57,7 +57,7 @@ func splitCommandLine(n *node) {
 // nameFlag converts a list item into a mapping from the flag's name to its value.
 func nameFlag(item *node) {
 	name, value := item.get("name"), item.get("value")
-	switch m := flagForm().FindStringSubmatch(item.raw); {
+	switch m := flagPattern().FindStringSubmatch(item.raw); {
 	case m != nil:
 		text := cmp.Or(m[2], "true")
 		if quoted, ok := words(text); ok && len(quoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
@@ -84,8 +84,8 @@ const (
 func extraArgs(component string, rules ...rule) action {
 	return flags(append(rules,
 		rule{"port address insecure-port insecure-bind-address logtostderr alsologtostderr log-dir log-file",
-			not(flagGone)},
-		rule{"cloud-config", not(forTheCloud)},
+			notCarried(flagGone)},
+		rule{"cloud-config", notCarried(forTheCloud)},
 		rule{"*", func(f *field, n *node) { f.at(component + ".extraArgs").child(n.name).take(n) }})...)
 }
 
@@ -96,7 +96,7 @@ func apiServerFlags() action {
 		rule{"audit-log-maxage", to("audit.maxAge")},
 		rule{"audit-log-maxbackup", to("audit.maxBackup")},
 		rule{"audit-log-maxsize", to("audit.maxSize")},
-		rule{"audit-policy-file", not(auditPolicy)},
+		rule{"audit-policy-file", notCarried(auditPolicy)},
 		rule{"enable-admission-plugins", admissionPlugins},
 		rule{"cloud-provider", cloudProvider()})
 }
@@ -118,7 +118,7 @@ func controllerManagerFlags() action {
 		rule{"node-cidr-mask-size node-cidr-mask-size-ipv4", to("network.nodeMask")},
 		rule{"node-cidr-mask-size-ipv6", to("network.nodeMaskIPv6")},
 		rule{"experimental-cluster-signing-duration", to("controllerManager.extraArgs.cluster-signing-duration")},
-		rule{"pod-eviction-timeout", not(flagGone + ": use the API server's default-unreachable-toleration-seconds")},
+		rule{"pod-eviction-timeout", notCarried(flagGone + ": use the API server's default-unreachable-toleration-seconds")},
 		rule{"cloud-provider", cloudProvider()})
 }
 
@@ -128,7 +128,7 @@ func etcdFlags() action {
 		rule{"quota-backend-bytes", to("etcd.quota")},
 		rule{"auto-compaction-mode", to("etcd.compactionMode")},
 		rule{"auto-compaction-retention", compactionRetention},
-		rule{"enable-v2 experimental-*", not("etcd 3.7 no longer has this flag; see its --feature-gates")})
+		rule{"enable-v2 experimental-*", notCarried("etcd 3.7 no longer has this flag; see its --feature-gates")})
 }
 
 // compactionRetention appends "h" to a plain number, which etcd interprets as hours, unless the compaction mode is
@@ -152,14 +152,14 @@ func nodeFlags() action {
 
 func kubeletFlags() action {
 	return flags(
-		rule{perNode, not("this is a per-host setting: set the host's labels, taints, internalAddresses or name")},
+		rule{perNode, notCarried("this is a per-host setting: set the host's labels, taints, internalAddresses or name")},
 		rule{"max-pods", to("kubelet.maxPods")},
 		rule{"kube-reserved", to("kubelet.kubeReserved")},
 		rule{"system-reserved", to("kubelet.systemReserved")},
 		rule{"eviction-hard", to("kubelet.evictionHard")},
 		rule{"enforce-node-allocatable", to("kubelet.enforceNodeAllocatable")},
 		rule{"cluster-domain", to("network.dnsDomain")},
-		rule{"cluster-dns", not(clusterDNS)},
+		rule{"cluster-dns", notCarried(clusterDNS)},
 		rule{"cloud-provider", cloudProvider()},
 		rule{"v", to("kubelet.config.logging.verbosity")},
 		rule{"image-gc-high-threshold", to("kubelet.config.imageGCHighThresholdPercent")},
@@ -174,7 +174,7 @@ func kubeletFlags() action {
 			configField("kubelet", "{}")},
 		rule{"tls-cipher-suites allowed-unsafe-sysctls", configField("kubelet", "[]")},
 		rule{"root-dir container-runtime* *kubeconfig config cert-dir pod-infra-container-image network-plugin cni-*",
-			not(notOwn)},
+			notCarried(notOwn)},
 		rule{"*", configField("kubelet", "")})
 }
 
@@ -214,11 +214,11 @@ func config(component string) action {
 
 func kubeletConfiguration() action {
 	carry := in(
-		rule{"apiVersion kind", needless(isFormat)},
+		rule{"apiVersion kind", notNeeded(isFormat)},
 		rule{"maxPods systemReserved kubeReserved evictionHard enforceNodeAllocatable",
 			func(f *field, n *node) { f.at("kubelet").child(n.name).take(n) }},
 		rule{"clusterDomain", to("network.dnsDomain")},
-		rule{"clusterDNS", not(clusterDNS)},
+		rule{"clusterDNS", notCarried(clusterDNS)},
 		rule{"cgroupDriver", only("systemd", "Kubewright uses the systemd cgroup driver")},
 		rule{"*", config("kubelet")})
 	return func(f *field, n *node) {

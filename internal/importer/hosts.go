@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var notInName = form(`[^a-z0-9.-]+`)
+var notInName = lazyRegexp(`[^a-z0-9.-]+`)
 
 // dnsName converts a name into one that is valid in Kubernetes.
 func dnsName(name string) string {
@@ -84,10 +84,10 @@ func bastion(f *field, address, user, port *node) {
 
 func bastionSection(f *field, n *node) {
 	bastion(f, n.get("address"), n.get("user"), n.get("port"))
-	apply(f, n, rule{"ssh_* keyPath", not(bastionKey)})
+	apply(f, n, rule{"ssh_* keyPath", notCarried(bastionKey)})
 }
 
-func hasRole(h *field, role string) bool { return h.at("roles").child(role).stated() }
+func hasRole(h *field, role string) bool { return h.at("roles").child(role).isSet() }
 
 // shared chooses the cluster-wide value of a per-host setting. of holds each host's definition, or nil. The setting
 // must be defined for all hosts of at least one role, and the most common value wins. shared returns the definitions
@@ -98,7 +98,7 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 	has, lacks := map[string]bool{}, map[string]bool{}
 	for i, n := range of {
 		for _, role := range hosts[i].at("roles").kids {
-			if role.stated() {
+			if role.isSet() {
 				has[role.name], lacks[role.name] = true, lacks[role.name] || n == nil
 			}
 		}
@@ -143,7 +143,7 @@ func (n *node) fingerprint() string {
 
 // finishHosts names the hosts that have no name, and moves SSH settings that all hosts share to the top level.
 func (c *conversion) finishHosts() {
-	hosts := slices.DeleteFunc(slices.Clone(c.file.at("hosts").kids), func(h *field) bool { return !h.stated() })
+	hosts := slices.DeleteFunc(slices.Clone(c.file.at("hosts").kids), func(h *field) bool { return !h.isSet() })
 	taken, numbers := map[string]bool{}, map[string]int{}
 	for _, h := range hosts {
 		taken[h.at("name").String()] = true
@@ -156,10 +156,10 @@ func (c *conversion) finishHosts() {
 		if c.User != "" && len(h.at("ssh.user").from) > 0 { // keep a user that a flag set for this host
 			h.at("ssh.user").remove("overridden on the command line")
 		}
-		if !name.stated() && nodeName(address.String()) != "" {
+		if !name.isSet() && nodeName(address.String()) != "" {
 			name.set(nodeName(address.String()))
 		}
-		for !name.stated() {
+		for !name.isSet() {
 			role := "worker"
 			if hasRole(h, "control-plane") {
 				role = "cp"
@@ -179,11 +179,11 @@ func (c *conversion) finishHosts() {
 	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
 		all := c.file.at(path)
 		same := !slices.ContainsFunc(hosts, func(h *field) bool {
-			return h.at(path).value != hosts[0].at(path).value || all.stated() && h.at(path).value != all.value
+			return h.at(path).value != hosts[0].at(path).value || all.isSet() && h.at(path).value != all.value
 		})
 		for _, h := range append(hosts, c.file) {
 			f := h.at(path)
-			if same && h != c.file && f.stated() {
+			if same && h != c.file && f.isSet() {
 				all.absorb(f)
 			}
 			if path == "ssh.key" && strings.IndexAny(f.String(), "/~") != 0 {

@@ -65,7 +65,7 @@ func Convert(in Input) (*Report, error) {
 	if c.Format != "kubeadm" && len(c.ControlPlanes)+len(c.Workers) > 0 {
 		return nil, fmt.Errorf("%s lists its own hosts: --control-plane and --worker apply only to kubeadm configurations", c.File)
 	}
-	c.file.say("apiVersion=" + v1alpha1.APIVersion + " kind=" + v1alpha1.Kind)
+	c.file.setAll("apiVersion=" + v1alpha1.APIVersion + " kind=" + v1alpha1.Kind)
 	if c.Name != "" {
 		c.file.at("name").set(c.Name)
 	}
@@ -110,7 +110,7 @@ func (c *conversion) load() error {
 		return errors.New(c.File + " is empty")
 	}
 	for _, doc := range c.roots {
-		c.Format = cmp.Or(c.Format, formatOf(doc))
+		c.Format = cmp.Or(c.Format, detectFormat(doc))
 		if strings.HasPrefix(doc.get("apiVersion").peek(), "kubewright.dev/") {
 			return errors.New(c.File + " is already a Kubewright cluster file")
 		}
@@ -122,7 +122,7 @@ func (c *conversion) load() error {
 	return nil
 }
 
-func formatOf(doc *node) string {
+func detectFormat(doc *node) string {
 	switch group, _, _ := strings.Cut(doc.get("apiVersion").peek(), "/"); {
 	case group == "k0sctl.k0sproject.io":
 		return "k0sctl"

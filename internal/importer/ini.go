@@ -6,11 +6,11 @@ import (
 )
 
 var (
-	iniSection  = form(`^\[([^:\]\s]+)(?::(vars|children|hosts))?\]\s*([#;].*)?$`)
-	iniVariable = form(`^([A-Za-z_][\w.-]*)\s*=\s*(.*)$`)
+	iniSection  = lazyRegexp(`^\[([^:\]\s]+)(?::(vars|children|hosts))?\]\s*([#;].*)?$`)
+	iniVariable = lazyRegexp(`^([A-Za-z_][\w.-]*)\s*=\s*(.*)$`)
 	// Ansible strips a trailing comment after a quoted value. After an unquoted value, it does so only for a number or
 	// a boolean.
-	iniLiteral = form(`^(?:"([^"]*)"|'([^']*)'|(\d+|True|False))\s*(?:#.*)?$`)
+	iniLiteral = lazyRegexp(`^(?:"([^"]*)"|'([^']*)'|(\d+|True|False))\s*(?:#.*)?$`)
 )
 
 // isINI reports whether text looks like an Ansible inventory in INI format.

@@ -95,8 +95,8 @@ func variables(n *node) []*node {
 }
 
 var (
-	hostAndPort = form(`^((?:[^:\[\]]|\[[^\]]*\])+):(\d+)$`)
-	hostRange   = form(`^([^\[]*)\[(?:(\d{0,9}):(\d{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9]\d{0,3}))?\](.*)$`)
+	hostAndPort = lazyRegexp(`^((?:[^:\[\]]|\[[^\]]*\])+):(\d+)$`)
+	hostRange   = lazyRegexp(`^([^\[]*)\[(?:(\d{0,9}):(\d{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9]\d{0,3}))?\](.*)$`)
 )
 
 // expand expands Ansible host ranges: node[01:10], rack[a:c], node[1:9:2].

@@ -16,12 +16,12 @@ func (c *conversion) k0sctl() {
 		case "cluster", "":
 			c.k0sHosts(doc.get("spec.hosts").children())
 			apply(c.file, doc,
-				rule{"apiVersion kind", needless(isFormat)},
+				rule{"apiVersion kind", notNeeded(isFormat)},
 				rule{"metadata.name", clusterName()},
-				rule{"metadata.user", not("set the user name when you run \"kubewright kubeconfig\"")},
+				rule{"metadata.user", notCarried("set the user name when you run \"kubewright kubeconfig\"")},
 				rule{"spec.k0s.version", c.version},
 				rule{"spec.k0s.config", c.k0sConfig},
-				rule{"spec.options spec.k0s.dynamicConfig spec.k0s.versionChannel", needless(ownRollout)})
+				rule{"spec.options spec.k0s.dynamicConfig spec.k0s.versionChannel", notNeeded(ownRollout)})
 		default:
 			doc.explain(NotCarried, notAnAddon)
 		}
@@ -43,20 +43,20 @@ func (c *conversion) k0sHosts(all []*node) {
 		untaint := func(h *field, flag *node) {
 			if flag.isTrue() && (n.get("role").peek() != "controller" ||
 				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")) {
-				h.say("roles=worker", flag)
+				h.setAll("roles=worker", flag)
 			}
 			flag.explain(NotNeeded, "the host's roles determine this taint")
 		}
 		apply(h, n, append(k0sHost(), rule{"noTaints", untaint}, rule{"installFlags", flags(
 			rule{"no-taints", untaint},
-			rule{"enable-worker", needless("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
+			rule{"enable-worker", notNeeded("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
 			rule{"labels", to("labels")},
 			rule{"taints", taints},
 			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubelet = args }},
 			rule{"enable-cloud-provider", func(_ *field, n *node) { either("cloudProvider=external", "")(c.file, n) }},
 			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
-			rule{"profile", not(k0sProfiles)},
-			rule{"data-dir kubelet-root-dir", not(ownPaths)})})...)
+			rule{"profile", notCarried(k0sProfiles)},
+			rule{"data-dir kubelet-root-dir", notCarried(ownPaths)})})...)
 		if n.get("role").peek() == "controller" {
 			c.note("k0s controllers have no Node objects. In the imported cluster they are tainted Nodes, so that " +
 				"API servers can reach webhooks without konnectivity; controlPlane.standalone is closer to the " +
@@ -99,20 +99,20 @@ func k0sHost() []rule {
 			"expected controller, controller+worker, single or worker")},
 		{"hostname", hostName},
 		{"privateAddress", internalAddresses},
-		{"privateInterface", not(byAddress)},
+		{"privateInterface", notCarried(byAddress)},
 		{"ssh.address openSSH.address", to("address")},
 		{"ssh.user openSSH.user", to("ssh.user")},
 		{"ssh.port openSSH.port", to("ssh.port")},
 		{"ssh.keyPath openSSH.keyPath", to("ssh.key")},
 		{"ssh.bastion", bastionSection},
-		{"ssh openSSH", not("Kubewright reads SSH options from ~/.ssh/config, and host keys from known_hosts")},
-		{"localhost", not("Kubewright connects to all hosts over SSH: give this host an address")},
-		{"files", not("list them under files, which are copied to hosts by role")},
-		{"hooks", not("Kubewright does not run hook commands on hosts")},
-		{"environment", not(noEnv)},
-		{"dataDir kubeletRootDir", not(ownPaths)},
-		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", needless(fromBundle)},
-		{"os reset", needless(ownRollout)},
+		{"ssh openSSH", notCarried("Kubewright reads SSH options from ~/.ssh/config, and host keys from known_hosts")},
+		{"localhost", notCarried("Kubewright connects to all hosts over SSH: give this host an address")},
+		{"files", notCarried("list them under files, which are copied to hosts by role")},
+		{"hooks", notCarried("Kubewright does not run hook commands on hosts")},
+		{"environment", notCarried(noEnv)},
+		{"dataDir kubeletRootDir", notCarried(ownPaths)},
+		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", notNeeded(fromBundle)},
+		{"os reset", notNeeded(ownRollout)},
 	}
 }
 
@@ -126,10 +126,10 @@ func k0sDisabled(f *field, n *node) {
 }
 
 func (c *conversion) k0sConfig(f *field, doc *node) {
-	apply(f, doc, rule{"apiVersion kind metadata", needless(isFormat)}, rule{"spec", in([]rule{
+	apply(f, doc, rule{"apiVersion kind metadata", notNeeded(isFormat)}, rule{"spec", in([]rule{
 		{"network", c.k0sNetwork},
 		{"api.externalAddress", func(f *field, n *node) {
-			if f.at("endpoint").stated() {
+			if f.at("endpoint").isSet() {
 				to("endpoint.address")(f, n)
 			} else {
 				externalEndpoint(f, n)
@@ -138,23 +138,23 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 		{"api.sans", to("apiServer.extraSANs")},
 		{"api.port", to("apiServer.port")},
 		{"api.extraArgs", apiServerFlags()},
-		{"api.address storage.etcd.peerAddress", not(byAddress)},
+		{"api.address storage.etcd.peerAddress", notCarried(byAddress)},
 		{"controllerManager.extraArgs", controllerManagerFlags()},
 		{"scheduler.extraArgs", extraArgs("scheduler")},
 		{"storage.type", only("etcd", "Kubewright supports only etcd as the datastore")},
-		{"storage.kine", not("Kubewright supports only etcd as the datastore")},
+		{"storage.kine", notCarried("Kubewright supports only etcd as the datastore")},
 		{"storage.etcd.extraArgs", etcdFlags()},
 		{"storage.etcd.externalCluster.endpoints", externalEtcd},
-		{"storage.etcd.externalCluster.etcdPrefix", changed("etcd.external.prefix",
+		{"storage.etcd.externalCluster.etcdPrefix", transformed("etcd.external.prefix",
 			func(prefix string) string { return "/" + strings.Trim(prefix, "/") }, "")},
-		{"storage.etcd.externalCluster.*File", not(etcdFiles)},
-		{"workerProfiles", not(k0sProfiles)},
-		{"featureGates", not("set feature-gates in extraArgs, and featureGates in kubelet.config")},
-		{"extensions", not(notAnAddon)},
-		{"images", not(fromBundle)},
-		{"podSecurityPolicy", not(noPSP)},
-		{"installConfig", not(ownPaths)},
-		{"api.k0sApiPort konnectivity telemetry", needless("it configures a k0s component that Kubewright does not use")},
+		{"storage.etcd.externalCluster.*File", notCarried(etcdFiles)},
+		{"workerProfiles", notCarried(k0sProfiles)},
+		{"featureGates", notCarried("set feature-gates in extraArgs, and featureGates in kubelet.config")},
+		{"extensions", notCarried(notAnAddon)},
+		{"images", notCarried(fromBundle)},
+		{"podSecurityPolicy", notCarried(noPSP)},
+		{"installConfig", notCarried(ownPaths)},
+		{"api.k0sApiPort konnectivity telemetry", notNeeded("it configures a k0s component that Kubewright does not use")},
 	}...)})
 }
 
@@ -170,14 +170,14 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			c.assume("network.nodeMaskIPv6=117", "Kubewright's default, 64, does not fit a small Pod CIDR such as a /108")
 			apply(f, n, rule{"IPv6podCIDR", to("network.podRanges")},
 				rule{"IPv6serviceCIDR", to("network.serviceRanges")},
-				rule{"enabled", needless("implied by having both IPv4 and IPv6 CIDRs")})
+				rule{"enabled", notNeeded("implied by having both IPv4 and IPv6 CIDRs")})
 		})},
 		{"kubeProxy", in(
 			rule{"disabled", either("kubeProxy.disabled=true", "")},
 			rule{"mode", to("kubeProxy.mode")},
 			rule{"extraArgs", kubeProxyFlags()},
 			rule{"*", config("kubeProxy")})},
-		{"kuberouter", not("it configures kube-router, which Kubewright does not support")},
+		{"kuberouter", notCarried("it configures kube-router, which Kubewright does not support")},
 		{"calico", func(f *field, n *node) {
 			if !c.uses("calico") {
 				n.explain(NotNeeded, otherPlugin)
@@ -186,10 +186,10 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			mode, overlay := n.get("mode"), n.get("overlay")
 			tunnel := cases{"": "vxlan", "vxlan": "vxlan", "bird": "ipip", "ipip": "ipip"}[mode.peek()]
 			encapsulate(f, encapsulation(tunnel, cmp.Or(overlay.peek(), "Always")), mode, overlay)
-			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))}, rule{"ipAutodetectionMethod", not(byAddress)},
+			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))}, rule{"ipAutodetectionMethod", notCarried(byAddress)},
 				rule{"wireguard", only("false", noWireGuard)})
 		}},
-		{"nodeLocalLoadBalancing", needless("each worker runs a local load balancer unless endpoint.kind is set")},
+		{"nodeLocalLoadBalancing", notNeeded("each worker runs a local load balancer unless endpoint.kind is set")},
 		{"controlPlaneLoadBalancing", ifEnabled(k0sVirtualIP)},
 	}...)
 }
@@ -202,7 +202,7 @@ func k0sVirtualIP(f *field, n *node) {
 			if text, ok := ip.text(); ok {
 				address, _, _ := strings.Cut(text, "/")
 				f.at("endpoint.address").set(address, ip)
-				f.say("endpoint.kind=keepalived", n.get("enabled"))
+				f.setAll("endpoint.kind=keepalived", n.get("enabled"))
 				apply(f, n, rule{"type", only("keepalived", "Kubewright supports only keepalived")})
 				apply(f, instance, rule{"virtualRouterID", to("endpoint.keepalived.routerID")})
 				return

@@ -19,7 +19,7 @@ func (c *conversion) kubeadm() {
 		case "KubeletConfiguration":
 			kubeletConfiguration()(c.file, doc)
 		case "KubeProxyConfiguration":
-			apply(c.file, doc, rule{"apiVersion kind", needless(isFormat)}, rule{"mode", to("kubeProxy.mode")},
+			apply(c.file, doc, rule{"apiVersion kind", notNeeded(isFormat)}, rule{"mode", to("kubeProxy.mode")},
 				rule{"clusterCIDR", to("network.podRanges")}, rule{"*", config("kubeProxy")})
 		default:
 			doc.explain(NotCarried, "documents of this kind have no equivalent in a cluster file")
@@ -48,9 +48,9 @@ func (c *conversion) hostsFromFlags() {
 			h.at("ssh.port").set(strconv.Itoa(given.Port))
 		}
 		if i < len(c.ControlPlanes) {
-			h.say("roles=control-plane")
+			h.setAll("roles=control-plane")
 		} else {
-			h.say("roles=worker")
+			h.setAll("roles=worker")
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		}
 		return
 	}
-	h.say("roles=" + role)
+	h.setAll("roles=" + role)
 	internalAddresses(h, address)
 	apply(h, doc.get("nodeRegistration"), rule{"name", hostName}, rule{"kubeletExtraArgs", nodeFlags()})
 	if list := doc.get("nodeRegistration.taints"); list != nil && list.kind != scalar && controlPlane {
@@ -107,21 +107,21 @@ func kubeadmTaints(h *field, list *node) {
 		}
 	}
 	if taints(h, list); !tainted {
-		h.say("roles=worker", list)
+		h.setAll("roles=worker", list)
 	}
 }
 
 func kubeadmNode() []rule {
 	return []rule{
-		{"apiVersion kind", needless(isFormat)},
+		{"apiVersion kind", notNeeded(isFormat)},
 		{"localAPIEndpoint.bindPort controlPlane.localAPIEndpoint.bindPort", unlessZero(to("apiServer.port"))},
 		{"nodeRegistration.kubeletExtraArgs", func(f *field, n *node) {
 			kubeletFlags()(f, n)
 			f.at("kubelet").note = "kubeletExtraArgs apply to a single host in kubeadm; the imported values apply to all hosts."
 		}},
-		{"nodeRegistration.criSocket", changed("runtime.name", runtimeOf, "unknown container runtime: set runtime.name")},
+		{"nodeRegistration.criSocket", transformed("runtime.name", runtimeForSocket, "unknown container runtime: set runtime.name")},
 		{"bootstrapTokens certificateKey controlPlane.certificateKey discovery caCertPath",
-			needless("Kubewright joins hosts with its own tokens and certificates")},
+			notNeeded("Kubewright joins hosts with its own tokens and certificates")},
 		{"skipPhases", func(f *field, n *node) {
 			for _, phase := range n.items() {
 				choose(cases{"addon/kube-proxy": "kubeProxy.disabled=true",
@@ -129,8 +129,8 @@ func kubeadmNode() []rule {
 					"Kubewright has no phases to skip")(f, phase)
 			}
 		}},
-		{"patches", not("Kubewright generates the static Pod manifests itself: use extraArgs and kubelet.config")},
-		{"timeouts dryRun nodeRegistration.ignorePreflightErrors nodeRegistration.imagePull*", needless(ownRollout)},
+		{"patches", notCarried("Kubewright generates the static Pod manifests itself: use extraArgs and kubelet.config")},
+		{"timeouts dryRun nodeRegistration.ignorePreflightErrors nodeRegistration.imagePull*", notNeeded(ownRollout)},
 	}
 }
 
@@ -145,16 +145,16 @@ func extraMounts(component string) action {
 			}
 			m := f.at(component + ".extraMounts").next()
 			apply(m, v, rule{"hostPath mountPath", to("path")}, rule{"readOnly", either("", "writable=true")},
-				rule{"name pathType", needless(asItIs)})
+				rule{"name pathType", notNeeded(sameByDefault)})
 			if v.get("readOnly").empty() {
-				m.say("writable=true")
+				m.setAll("writable=true")
 			}
 		}
 	}
 }
 
 // runtimeForSocket returns the name of the container runtime that uses a CRI socket, or "" if it is unknown.
-func runtimeOf(socket string) string {
+func runtimeForSocket(socket string) string {
 	for _, r := range [][2]string{{"docker", "docker"}, {"containerd", "containerd"}, {"crio", "cri-o"}} {
 		if strings.Contains(socket, r[0]) {
 			return r[1]
@@ -165,7 +165,7 @@ func runtimeOf(socket string) string {
 
 func (c *conversion) kubeadmCluster() []rule {
 	return []rule{
-		{"apiVersion kind", needless(isFormat)},
+		{"apiVersion kind", notNeeded(isFormat)},
 		{"clusterName", clusterName()},
 		{"kubernetesVersion", c.version},
 		{"controlPlaneEndpoint", externalEndpoint},
@@ -178,9 +178,9 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"scheduler.extraArgs", extraArgs("scheduler")},
 		{"etcd.local.dataDir", to("etcd.dataDir")},
 		{"etcd.local.extraArgs", etcdFlags()},
-		{"etcd.local.*CertSANs", not("etcd certificates automatically include the names and addresses of the etcd hosts")},
+		{"etcd.local.*CertSANs", notCarried("etcd certificates automatically include the names and addresses of the etcd hosts")},
 		{"etcd.external.endpoints", externalEtcd},
-		{"etcd.external.*File", not(etcdFiles)},
+		{"etcd.external.*File", notCarried(etcdFiles)},
 		{"dns.disabled", either("addons.coreDNS.disabled=true", "")},
 		{"dns.type", only("coredns", "Kubewright supports only CoreDNS")},
 		{"proxy.disabled", either("kubeProxy.disabled=true", "")},
@@ -191,9 +191,9 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"apiServer.extraVolumes", extraMounts("apiServer")},
 		{"controllerManager.extraVolumes", extraMounts("controllerManager")},
 		{"scheduler.extraVolumes", extraMounts("scheduler")},
-		{"*.extraEnvs etcd.local.extraEnvs", not(noEnv)},
-		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", not(fromBundle)},
-		{"featureGates", not("these feature gates are specific to kubeadm; set Kubernetes feature gates in extraArgs and kubelet.config")},
-		{"apiServer.timeoutForControlPlane", needless(ownRollout)},
+		{"*.extraEnvs etcd.local.extraEnvs", notCarried(noEnv)},
+		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", notCarried(fromBundle)},
+		{"featureGates", notCarried("these feature gates are specific to kubeadm; set Kubernetes feature gates in extraArgs and kubelet.config")},
+		{"apiServer.timeoutForControlPlane", notNeeded(ownRollout)},
 	}
 }

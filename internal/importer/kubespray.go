@@ -79,14 +79,14 @@ func (c *conversion) kubespray(doc *node) error {
 // kubesprayHost adds a host if it has a role. It returns the host's field and the variables that are specific to that
 // host.
 func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[string]*node) (*field, []*node) {
-	var own, mentions []*node
+	var hostVars, mentions []*node
 	for name, v := range vars {
 		if strings.HasPrefix(name, "ansible_") || slices.Contains([]string{"ip", "ip6", "access_ip", "access_ip6",
 			"etcd_member_name", "node_labels", "node_taints"}, name) {
-			own = append(own, v)
+			hostVars = append(hostVars, v)
 		}
 	}
-	f, v := c.file.at("hosts").next(), group(own)
+	f, v := c.file.at("hosts").next(), group(hostVars)
 	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
 		mentions = append(mentions, h.mentions[name]...)
 	}
@@ -97,14 +97,14 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		}
 	}
 	address := v.get("ansible_host ansible_ssh_host")
-	if h.name == "bastion" && !f.stated() {
+	if h.name == "bastion" && !f.isSet() {
 		bastion(c.file, address, v.get("ansible_user ansible_ssh_user"), v.get("ansible_port ansible_ssh_port"))
 		for _, n := range slices.Concat(mentions, h.vars) {
 			n.explain(NotCarried, "ssh.bastion accepts only [user@]address[:port]; put other options in ~/.ssh/config")
 		}
 		return nil, nil
 	}
-	if !f.stated() {
+	if !f.isSet() {
 		for _, n := range slices.Concat(mentions, h.vars) {
 			n.explain(NotCarried, "the host is not in the group kube_control_plane, kube_node or etcd")
 		}
@@ -127,28 +127,28 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 				n.explain(NotNeeded, "the cluster does not use IPv6")
 				return
 			}
-			if first := f.at("address").String(); isIP(first) && !f.at("internalAddresses").stated() {
+			if first := f.at("address").String(); isIP(first) && !f.at("internalAddresses").isSet() {
 				f.at("internalAddresses").set(first)
 			}
 			internalAddresses(f, n)
 		}},
 		{"access_ip access_ip6", func(f *field, n *node) {
-			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil || !inside.stated() &&
+			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil || !inside.isSet() &&
 				n.peek() == f.at("address").String() {
 				internalAddresses(f, n)
 			}
 			n.explain(NotCarried, "hosts connect to each other directly at their internalAddresses, without NAT")
 		}},
-		{"etcd_member_name", needless("etcd members are named after their hosts")},
+		{"etcd_member_name", notNeeded("etcd members are named after their hosts")},
 		{"node_labels", to("labels")},
 		{"node_taints", taints},
-		{"ansible_*pass ansible_*password", not("Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key")},
-		{"ansible_ssh_*_args ansible_ssh_args", not("set ssh.bastion, or put the options in ~/.ssh/config")},
+		{"ansible_*pass ansible_*password", notCarried("Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key")},
+		{"ansible_ssh_*_args ansible_ssh_args", notCarried("set ssh.bastion, or put the options in ~/.ssh/config")},
 		{"ansible_connection", only("ssh", "Kubewright connects to all hosts over SSH")},
-		{"ansible_group_priority", not("the importer ignores group priorities: check variables that are set in several groups")},
-		{"ansible_become* ansible_python_interpreter", needless("Kubewright uses sudo automatically and does not need Python")},
+		{"ansible_group_priority", notCarried("the importer ignores group priorities: check variables that are set in several groups")},
+		{"ansible_become* ansible_python_interpreter", notNeeded("Kubewright uses sudo automatically and does not need Python")},
 	}...)
-	return f, own
+	return f, hostVars
 }
 
 func (c *conversion) kubesprayCluster(vars *node) {
@@ -156,7 +156,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	apply(f, vars, c.kubespraySettings(vars)...)
 	c.assumeCIDRs("10.233.64.0/18", "10.233.0.0/18")
 	c.assume("network.plugin=calico", "kubespray's default, kept instead of Kubewright's flannel")
-	if !f.at("kubeProxy.disabled").stated() {
+	if !f.at("kubeProxy.disabled").isSet() {
 		c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
 	}
 	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright has no DNS cache by default")
@@ -165,14 +165,14 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			rule{"kube_service_addresses_ipv6", to("network.serviceRanges")},
 			rule{"kube_network_node_prefix_ipv6", to("network.nodeMaskIPv6")})
 		if vars.get("kube_pods_subnet_ipv6").peek() == "" {
-			f.say("network.podRanges=fd85:ee78:d8a6:8607::1:0/112")
+			f.setAll("network.podRanges=fd85:ee78:d8a6:8607::1:0/112")
 		}
 		if vars.get("kube_service_addresses_ipv6").peek() == "" {
-			f.say("network.serviceRanges=fd85:ee78:d8a6:8607::1000/116")
+			f.setAll("network.serviceRanges=fd85:ee78:d8a6:8607::1000/116")
 		}
 		c.assume("network.nodeMaskIPv6=120", "kubespray's default")
 	} else {
-		apply(f, vars, rule{"kube_*_ipv6", needless("the cluster does not use IPv6")})
+		apply(f, vars, rule{"kube_*_ipv6", notNeeded("the cluster does not use IPv6")})
 	}
 	if c.uses("calico") {
 		ipip, vxlan := vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode")
@@ -185,42 +185,42 @@ func (c *conversion) kubesprayCluster(vars *node) {
 		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
 			rule{"calico_veth_mtu calico_mtu", unlessZero(to("network.mtu"))},
 			rule{"calico_wireguard_enabled", only("false", noWireGuard)},
-			rule{"calico_*", not("Kubewright configures Calico through network.calico; apply other settings as Calico resources")})
+			rule{"calico_*", notCarried("Kubewright configures Calico through network.calico; apply other settings as Calico resources")})
 	}
 	if c.uses("flannel") {
 		apply(f, vars, rule{"flannel_backend_type", to("network.flannel.backend")},
 			rule{"flannel_vxlan_port", to("network.flannel.port")},
-			rule{"flannel_interface* canal_iface", not(byAddress)})
+			rule{"flannel_interface* canal_iface", notCarried(byAddress)})
 	}
 	if vars.get("kube_vip_enabled").isTrue() && vars.get("kube_vip_controlplane_enabled").isTrue() &&
 		vars.get("kube_vip_address").peek() != "" {
 		f.at("endpoint").remove("the virtual IP in kube_vip_address is used as the endpoint instead")
-		f.say("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
+		f.setAll("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
 		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
 	}
 	c.kubesprayRuntime(vars)
-	plugins := needless(otherPlugin)
+	plugins := notNeeded(otherPlugin)
 	if c.uses("none") {
-		plugins = not("configure this in the network plugin that you install")
+		plugins = notCarried("configure this in the network plugin that you install")
 	}
 	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus") {
-		if on, ok := truth(n.peek()); ok && !on {
+		if on, ok := parseBool(n.peek()); ok && !on {
 			n.explain(NotNeeded, "it is disabled")
 		}
 	}
 	apply(f, vars,
-		rule{"kube_vip_*", not("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
+		rule{"kube_vip_*", notCarried("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
 		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", plugins},
 		rule{"helm_* ingress_* metallb_* cert_manager_* dashboard_* argocd_* registry_* local_*_provisioner_* " +
-			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", not(notAnAddon)},
-		rule{"*_version *_repo *_image_tag *_download_url *_checksum* download_*", not(fromBundle)},
-		rule{"*_dir kube_owner kube_cert_group nodelocaldns_*_port loadbalancer_apiserver_*", not(ownPaths)})
+			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", notCarried(notAnAddon)},
+		rule{"*_version *_repo *_image_tag *_download_url *_checksum* download_*", notCarried(fromBundle)},
+		rule{"*_dir kube_owner kube_cert_group nodelocaldns_*_port loadbalancer_apiserver_*", notCarried(ownPaths)})
 }
 
 // kubesprayRuntime converts the settings of the selected container runtime.
 func (c *conversion) kubesprayRuntime(vars *node) {
 	mirror := func(f, r *field, n *node) {
-		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", needless("mirrors are used only for pulls")})
+		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", notNeeded("mirrors are used only for pulls")})
 		if host := n.get("host"); n.get("skip_verify").isTrue() && host.peek() != "" {
 			r = registry(f, host.peek(), host) // skip_verify applies to the mirror, so give it its own entry
 			apply(r, n, rule{"skip_verify", either("insecure=true", "")})
@@ -241,11 +241,11 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 					}
 				}
 			}},
-			{"containerd_*registr*", not("add it to registries")},
+			{"containerd_*registr*", notCarried("add it to registries")},
 		},
 		"cri-o": {
 			{"crio_registry_auth", logins("registry", "username")},
-			{"crio_*registr*", not("add it to registries")},
+			{"crio_*registr*", notCarried("add it to registries")},
 		},
 		"docker": {
 			{"docker_daemon_graph", to("runtime.root")},
@@ -253,7 +253,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 			{"docker_insecure_registries", func(f *field, n *node) {
 				for _, item := range n.items() {
 					if host, ok := item.text(); ok {
-						registry(f, host, item).say("insecure=true", item)
+						registry(f, host, item).setAll("insecure=true", item)
 					}
 				}
 			}},
@@ -261,8 +261,8 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 	}
 	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
 	apply(c.file, vars, append(byRuntime[name],
-		rule{strings.ReplaceAll(name, "-", "") + "_*", not("Kubewright configures the container runtime itself; add drop-in files under files")},
-		rule{"containerd_* crio_* docker_*", needless("it applies to a different container runtime")})...)
+		rule{strings.ReplaceAll(name, "-", "") + "_*", notCarried("Kubewright configures the container runtime itself; add drop-in files under files")},
+		rule{"containerd_* crio_* docker_*", notNeeded("it applies to a different container runtime")})...)
 }
 
 func (c *conversion) kubespraySettings(vars *node) []rule {
@@ -275,7 +275,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"kube_pods_subnet", to("network.podRanges")},
 		{"kube_service_addresses", to("network.serviceRanges")},
 		{"kube_network_node_prefix", to("network.nodeMask")},
-		{"ipv6_stack enable_dual_stack_networks", needless("implied by the IP families of the CIDRs")},
+		{"ipv6_stack enable_dual_stack_networks", notNeeded("implied by the IP families of the CIDRs")},
 		{"ipv4_stack", only("true", "remove the IPv4 CIDRs from network manually")},
 		{"container_manager", choose(cases{"containerd": "runtime.name=containerd", "crio": "runtime.name=cri-o",
 			"docker": "runtime.name=docker"}, "Kubewright supports containerd, CRI-O and Docker")},
@@ -286,7 +286,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"loadbalancer_apiserver.address", externalEndpoint},
 		{"loadbalancer_apiserver.port", to("endpoint.port")},
 		{"loadbalancer_apiserver_localhost", func(f *field, n *node) {
-			if f.at("endpoint").stated() {
+			if f.at("endpoint").isSet() {
 				either("endpoint.local=true", "")(f, n)
 			}
 			n.explain(NotNeeded, "each worker runs a local load balancer unless endpoint.kind is set")
@@ -301,8 +301,8 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"kube_kubeadm_controller_extra_args", controllerManagerFlags()},
 		{"kube_kubeadm_scheduler_extra_args", extraArgs("scheduler")},
 		{"kube_feature_gates", to(gates)},
-		{"kube_api_anonymous_auth", not("anonymous requests are limited to health endpoints and the data that hosts need to join")},
-		{"kube_oidc_*", not("write an AuthenticationConfiguration, list it under files, and set its path in " +
+		{"kube_api_anonymous_auth", notCarried("anonymous requests are limited to health endpoints and the data that hosts need to join")},
+		{"kube_oidc_*", notCarried("write an AuthenticationConfiguration, list it under files, and set its path in " +
 			"apiServer.extraArgs.authentication-config")},
 		{"kube_encrypt_secret_data", only("true", "Secrets are encrypted unless encryption.provider is none")},
 		{"kube_encryption_algorithm", to("encryption.provider")},
@@ -311,7 +311,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"audit_log_maxage", to("audit.maxAge")},
 		{"audit_log_maxbackups", to("audit.maxBackup")},
 		{"audit_log_maxsize", to("audit.maxSize")},
-		{"audit_policy_*", not(auditPolicy)},
+		{"audit_policy_*", notCarried(auditPolicy)},
 		{"kube_pod_security_use_default", func(f *field, n *node) {
 			if n.isTrue() {
 				apply(f, vars, rule{"kube_pod_security_default_enforce", to("apiServer.podSecurity.enforce")},
@@ -322,7 +322,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			n.explain(NotNeeded, "implied by apiServer.podSecurity")
 		}},
 		{"podsecuritypolicy_enabled", only("false", noPSP)},
-		{"auto_renew_certificates*", needless("hosts renew their certificates automatically")},
+		{"auto_renew_certificates*", notNeeded("hosts renew their certificates automatically")},
 
 		{"etcd_data_dir", to("etcd.dataDir")},
 		{"etcd_quota_backend_bytes", to("etcd.quota")},
@@ -330,7 +330,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"etcd_heartbeat_interval", to("etcd.extraArgs.heartbeat-interval")},
 		{"etcd_election_timeout", to("etcd.extraArgs.election-timeout")},
 		{"etcd_snapshot_count", to("etcd.extraArgs.snapshot-count")},
-		{"etcd_deployment_type", needless("etcd runs as a static Pod")},
+		{"etcd_deployment_type", notNeeded("etcd runs as a static Pod")},
 		{"etcd_events_cluster_enabled", only("false", "list the hosts of the events etcd cluster in etcd.events.hosts")},
 
 		{"kubelet_max_pods", to("kubelet.maxPods")},
@@ -361,7 +361,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		}},
 		{"metrics_server_enabled", either("", "addons.metricsServer.disabled=true")},
 		{"ntp_timezone", to("hostPreparation.timeZone")},
-		{"ntp_servers", not("list them in timeSync.servers")},
+		{"ntp_servers", notCarried("list them in timeSync.servers")},
 		{"additional_sysctl", func(f *field, n *node) {
 			for _, item := range n.children() {
 				if name, ok := item.get("name").text(); ok {
@@ -372,6 +372,6 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			}
 		}},
 
-		{"retry_stagger kubeconfig_localhost* kubectl_localhost unsafe_show_logs", needless(ownRollout)},
+		{"retry_stagger kubeconfig_localhost* kubectl_localhost unsafe_show_logs", notNeeded(ownRollout)},
 	}
 }

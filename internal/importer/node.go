@@ -120,7 +120,7 @@ func (n *node) text() (string, bool) {
 }
 
 // parseBool parses a boolean in YAML 1.1 and Ansible syntax.
-func truth(text string) (value, ok bool) {
+func parseBool(text string) (value, ok bool) {
 	switch strings.ToLower(text) {
 	case "true", "yes", "on":
 		return true, true
@@ -130,7 +130,7 @@ func truth(text string) (value, ok bool) {
 	return false, false
 }
 
-func (n *node) isTrue() bool { value, _ := truth(n.peek()); return value }
+func (n *node) isTrue() bool { value, _ := parseBool(n.peek()); return value }
 
 // items returns the items of a list or of a comma-separated string. The parts of a string become nodes, so that the
 // report lists each separately.
@@ -154,23 +154,23 @@ func (n *node) items() []*node {
 
 // lazyRegexp returns a regular expression that is compiled on first use. The agent is the same binary and starts often,
 // so startup must be cheap.
-func form(expression string) func() *regexp.Regexp {
+func lazyRegexp(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }
 
 var (
-	secretName = form(`(?i)((^|[-_.]|auth)pass|passw(or)?d|passphrase|secret|token|datasource|` +
+	secretName = lazyRegexp(`(?i)((^|[-_.]|auth)pass|passw(or)?d|passphrase|secret|token|datasource|` +
 		`(secret|access|private|ssh|api|certificate|encryption)[-_]?key([-_]?id)?)$`)
 	// Matches a private key, credentials in a URL, a bootstrap token, a JWT or an embedded assignment of a secret.
-	secretValue = form(`PRIVATE KEY|://[^/\s]*@|[^\s/:@]+:[^\s@]+@|\b[a-z0-9]{6}\.[a-z0-9]{16}($|[^-.\w])|` +
+	secretValue = lazyRegexp(`PRIVATE KEY|://[^/\s]*@|[^\s/:@]+:[^\s@]+@|\b[a-z0-9]{6}\.[a-z0-9]{16}($|[^-.\w])|` +
 		`\beyJ[\w-]{8,}\.|(?i:passw(or)?d|_pass|secret|token|_key)=`)
-	template = form(`\{\{|\{%|\$\{|\$[A-Za-z_]`)
+	template = lazyRegexp(`\{\{|\{%|\$\{|\$[A-Za-z_]`)
 )
 
 // secret reports whether a node's name or value looks like a secret. Nothing inside such a node is shown, not even its
 // keys.
 func (n *node) secret() bool {
-	_, isSwitch := truth(n.raw)
+	_, isSwitch := parseBool(n.raw)
 	return !n.empty() && !isSwitch && (secretName().MatchString(n.name) || secretValue().MatchString(n.raw))
 }
 

@@ -236,4 +236,4 @@ func FuzzConvert(f *testing.F) {
 	})
 }
 
-var plainPath = form(`^\w[\w-]{0,60}(\.\w[\w-]{0,14}|\[\d+\])*$`)
+var plainPath = lazyRegexp(`^\w[\w-]{0,60}(\.\w[\w-]{0,14}|\[\d+\])*$`)

@@ -36,7 +36,7 @@ func (p place) errorf(format string, a ...any) error {
 	return fmt.Errorf("%s:%d: %s", printable(p.file), p.line, fmt.Sprintf(format, a...))
 }
 
-var codeFence = form("(?m)^```.*$")
+var codeFence = lazyRegexp("(?m)^```.*$")
 
 // decode normalizes a file that was saved by an editor or copied from a web page, preserving line numbers. Invalid
 // UTF-8 becomes U+FFFD, which is harmless in a comment and is reported in a value.
@@ -86,8 +86,8 @@ func (r *reader) yaml(file, text string) (docs []*node, err error) {
 }
 
 var (
-	yamlLine   = form(`^yaml: line (\d+): (.*)`)
-	yamlAnchor = form(`unknown anchor '(.*)' referenced`)
+	yamlLine   = lazyRegexp(`^yaml: line (\d+): (.*)`)
+	yamlAnchor = lazyRegexp(`unknown anchor '(.*)' referenced`)
 )
 
 // syntaxError returns an error with the line number and the likely cause. It quotes nothing from the source, because an

@@ -28,9 +28,9 @@ func (c *conversion) rke(doc *node) {
 func rkeSSH() []rule {
 	return []rule{
 		{"ssh_key_path", to("ssh.key")},
-		{"ssh_key", not(inlineKey)},
-		{"ssh_cert ssh_cert_path", not("specify the certificate with CertificateFile in ~/.ssh/config")},
-		{"ssh_agent_auth", needless("Kubewright uses ssh-agent automatically")},
+		{"ssh_key", notCarried(inlineKey)},
+		{"ssh_cert ssh_cert_path", notCarried("specify the certificate with CertificateFile in ~/.ssh/config")},
+		{"ssh_agent_auth", notNeeded("Kubewright uses ssh-agent automatically")},
 	}
 }
 
@@ -50,7 +50,7 @@ func rkeNode() []rule {
 		{"port", to("ssh.port")},
 		{"labels", to("labels")},
 		{"taints", taints},
-		{"docker_socket", needless(rkeDocker)},
+		{"docker_socket", notNeeded(rkeDocker)},
 	}...)
 }
 
@@ -64,10 +64,10 @@ func (c *conversion) rkeCluster() []rule {
 		{"bastion_host", bastionSection},
 		{"private_registries", logins("url", "user")},
 		{"cloud_provider.name", cloudProvider()},
-		{"cloud_provider", not(forTheCloud)},
+		{"cloud_provider", notCarried(forTheCloud)},
 		{"authentication.sans", func(f *field, n *node) {
 			for _, name := range n.items() {
-				changed("apiServer.extraSANs", strings.ToLower, "it is empty")(f, name)
+				transformed("apiServer.extraSANs", strings.ToLower, "it is empty")(f, name)
 			}
 		}},
 		{"authentication.strategy", only("x509", "set authentication-token-webhook-config-file in apiServer.extraArgs")},
@@ -77,46 +77,46 @@ func (c *conversion) rkeCluster() []rule {
 		{"network.mtu", unlessZero(to("network.mtu"))},
 		{"network.options.*_backend_type", to("network.flannel.backend")},
 		{"network.options.*_backend_port", to("network.flannel.port")},
-		{"network.options.*_iface", not(byAddress)},
+		{"network.options.*_iface", notCarried(byAddress)},
 		{"dns.provider", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"},
 			"Kubewright supports only CoreDNS")},
 		{"dns.upstreamnameservers", to("addons.coreDNS.upstream")},
 		{"dns.nodelocal.ip_address", func(f *field, n *node) {
 			if text, _ := n.text(); isIP(text) {
-				f.say("addons.nodeLocalDNS.enabled=true", n)
+				f.setAll("addons.nodeLocalDNS.enabled=true", n)
 				f.at("addons.nodeLocalDNS.address").take(n)
 			}
 		}},
-		{"dns.stubdomains dns.reversecidrs", not("write a Corefile and set its path in addons.coreDNS.corefile")},
+		{"dns.stubdomains dns.reversecidrs", notCarried("write a Corefile and set its path in addons.coreDNS.corefile")},
 		{"monitoring.provider", choose(cases{"metrics-server": "", "none": "addons.metricsServer.disabled=true"},
 			"Kubewright supports only metrics-server")},
 		{"monitoring.replicas", to("addons.metricsServer.replicas")},
 		{"ingress.provider", only("none", notAnAddon)},
-		{"ingress addons addons_include", not(notAnAddon)},
+		{"ingress addons addons_include", notCarried(notAnAddon)},
 
 		{"services.etcd", in(rkeEtcd()...)},
 		{"services.kube-api", in(rkeAPIServer()...)},
 		{"services.kube-controller.cluster_cidr", to("network.podRanges")},
 		{"services.kube-controller.service_cluster_ip_range", to("network.serviceRanges")},
 		{"services.kubelet.cluster_domain", to("network.dnsDomain")},
-		{"services.kubelet.cluster_dns_server", not(clusterDNS)},
-		{"services.kubelet.fail_swap_on", needless("Kubewright turns swap off unless hostPreparation.swap is true")},
-		{"services.kubelet.generate_serving_certificate", needless("kubelets always get serving certificates")},
+		{"services.kubelet.cluster_dns_server", notCarried(clusterDNS)},
+		{"services.kubelet.fail_swap_on", notNeeded("Kubewright turns swap off unless hostPreparation.swap is true")},
+		{"services.kubelet.generate_serving_certificate", notNeeded("kubelets always get serving certificates")},
 		{service("etcd"), etcdFlags()},
 		{service("kube-api"), apiServerFlags()},
 		{service("kube-controller"), controllerManagerFlags()},
 		{service("scheduler"), extraArgs("scheduler")},
 		{service("kubelet"), kubeletFlags()},
 		{service("kubeproxy"), kubeProxyFlags()},
-		{"services.kubelet.extra_binds", needless("the kubelet runs directly on the host and can access all of its files")},
-		{"services.*.extra_binds", not(mounts)},
-		{"services.*.extra_env", not(noEnv)},
-		{"services.*.win_* win_*", not("Kubewright does not support Windows nodes")},
+		{"services.kubelet.extra_binds", notNeeded("the kubelet runs directly on the host and can access all of its files")},
+		{"services.*.extra_binds", notCarried(mounts)},
+		{"services.*.extra_env", notCarried(noEnv)},
+		{"services.*.win_* win_*", notCarried("Kubewright does not support Windows nodes")},
 
-		{"system_images services.*.image services.kubelet.infra_container_image", not(fromBundle)},
-		{"prefix_path services.etcd.uid services.etcd.gid", not(ownPaths)},
-		{"ignore_docker_version enable_cri_dockerd", needless(rkeDocker)},
-		{"addon_job_timeout upgrade_strategy restore rotate_certificates rotate_encryption_key", needless(ownRollout)},
+		{"system_images services.*.image services.kubelet.infra_container_image", notCarried(fromBundle)},
+		{"prefix_path services.etcd.uid services.etcd.gid", notCarried(ownPaths)},
+		{"ignore_docker_version enable_cri_dockerd", notNeeded(rkeDocker)},
+		{"addon_job_timeout upgrade_strategy restore rotate_certificates rotate_encryption_key", notNeeded(ownRollout)},
 	}...)
 }
 
@@ -129,17 +129,17 @@ func rkeAPIServer() []rule {
 		{"pod_security_policy", only("false", noPSP)},
 		{"pod_security_configuration", to("apiServer.podSecurity.enforce")},
 		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted unless encryption.provider is none")},
-		{"secrets_encryption_config.custom_config", not("Kubewright generates its own encryption keys: see the encryption section")},
+		{"secrets_encryption_config.custom_config", notCarried("Kubewright generates its own encryption keys: see the encryption section")},
 		{"audit_log.enabled", either("", "audit.disabled=true")},
 		{"audit_log.configuration.max_age", unlessZero(to("audit.maxAge"))},
 		{"audit_log.configuration.max_backup", unlessZero(to("audit.maxBackup"))},
 		{"audit_log.configuration.max_size", unlessZero(to("audit.maxSize"))},
 		{"audit_log.configuration.format", to("apiServer.extraArgs.audit-log-format")},
-		{"audit_log.configuration.path", not(ownPaths)},
-		{"audit_log.configuration.policy", not(auditPolicy)},
+		{"audit_log.configuration.path", notCarried(ownPaths)},
+		{"audit_log.configuration.policy", notCarried(auditPolicy)},
 		{"event_rate_limit.enabled", only("true", eventRateLimit)},
-		{"event_rate_limit.configuration", not(eventRateLimit)},
-		{"admission_configuration", not("set apiServer.podSecurity, or list the configuration under files and set " +
+		{"event_rate_limit.configuration", notCarried(eventRateLimit)},
+		{"admission_configuration", notCarried("set apiServer.podSecurity, or list the configuration under files and set " +
 			"its path in apiServer.extraArgs.admission-control-config-file")},
 	}
 }
@@ -148,20 +148,20 @@ func rkeEtcd() []rule {
 	const byHand = "set backup.schedule and backup.retention"
 	return []rule{
 		{"external_urls", externalEtcd},
-		{"ca_cert cert key", not(etcdFiles)},
+		{"ca_cert cert key", notCarried(etcdFiles)},
 		{"path", func(f *field, n *node) {
-			if f.at("etcd.external").stated() {
+			if f.at("etcd.external").isSet() {
 				to("etcd.external.prefix")(f, n)
 			}
 		}},
 		{"backup_config.enabled", either("", "backup.disabled=true")},
-		{"backup_config.interval_hours", changed("backup.schedule", everyHours, byHand)},
+		{"backup_config.interval_hours", transformed("backup.schedule", everyHours, byHand)},
 		{"backup_config.retention", to("backup.retention.hourly")}, // both are numbers of backups
 		{"backup_config.s3backupconfig", rkeS3},
-		{"backup_config.safe_timestamp backup_config.timeout", needless(ownRollout)},
+		{"backup_config.safe_timestamp backup_config.timeout", notNeeded(ownRollout)},
 		{"snapshot", only("true", "Kubewright takes backups unless backup.disabled is true")},
-		{"creation", changed("backup.schedule", everyHours, byHand)},
-		{"retention", not("Kubewright retains backups by count, not by age: set backup.retention")},
+		{"creation", transformed("backup.schedule", everyHours, byHand)},
+		{"retention", notCarried("Kubewright retains backups by count, not by age: set backup.retention")},
 	}
 }
 
@@ -185,17 +185,17 @@ func rkeS3(f *field, n *node) {
 	apply(s3, n,
 		rule{"bucket_name", to("bucket")},
 		rule{"region", to("region")},
-		rule{"folder", changed("prefix", func(s string) string { return strings.Trim(s, "/") }, "expected a name")},
-		rule{"endpoint", changed("endpoint", func(s string) string {
+		rule{"folder", transformed("prefix", func(s string) string { return strings.Trim(s, "/") }, "expected a name")},
+		rule{"endpoint", transformed("endpoint", func(s string) string {
 			if strings.Contains(s, "://") {
 				return s
 			}
 			return "https://" + s
 		}, "")},
-		rule{"custom_ca", not("save the certificate to a file and set its path in backup.s3[].ca")},
-		rule{"access_key secret_key", not("credentials are never copied to the cluster file: see the notes")})
-	if s3.stated() {
-		s3.say("credentials.username=ACCESS-KEY credentials.passwordEnv=S3_SECRET_KEY")
+		rule{"custom_ca", notCarried("save the certificate to a file and set its path in backup.s3[].ca")},
+		rule{"access_key secret_key", notCarried("credentials are never copied to the cluster file: see the notes")})
+	if s3.isSet() {
+		s3.setAll("credentials.username=ACCESS-KEY credentials.passwordEnv=S3_SECRET_KEY")
 		s3.note = "In backup.s3, replace ACCESS-KEY with the access key, and set the environment variable " +
 			"S3_SECRET_KEY to the secret key when you run Kubewright. Add backup.recipients; otherwise the " +
 			"backups cannot be decrypted if the control plane nodes are lost."

@@ -42,7 +42,7 @@ func to(paths string) action {
 
 // transformed returns an action that copies a value to path after passing it through change. If change returns "", the
 // key is reported with reason.
-func changed(path string, change func(string) string, reason string) action {
+func transformed(path string, change func(string) string, reason string) action {
 	return func(f *field, n *node) {
 		if text, ok := n.text(); ok && change(text) != "" {
 			f.at(path).set(change(text), n)
@@ -53,12 +53,14 @@ func changed(path string, change func(string) string, reason string) action {
 }
 
 // notCarried returns an action that reports a key as not carried over.
-func not(reason string) action { return func(_ *field, n *node) { n.explain(NotCarried, reason) } }
+func notCarried(reason string) action {
+	return func(_ *field, n *node) { n.explain(NotCarried, reason) }
+}
 
 // notNeeded returns an action that reports a key as unnecessary in the new cluster.
-func needless(reason string) action { return func(_ *field, n *node) { n.explain(NotNeeded, reason) } }
+func notNeeded(reason string) action { return func(_ *field, n *node) { n.explain(NotNeeded, reason) } }
 
-const asItIs = "Kubewright does this by default"
+const sameByDefault = "Kubewright does this by default"
 
 // cases maps a lower-case source value to settings for field.setAll. Empty settings mean that Kubewright already
 // behaves that way.
@@ -68,7 +70,7 @@ type cases map[string]string
 func choose(table cases, reason string) action {
 	return func(f *field, n *node) {
 		text, ok := n.text()
-		if value, isSwitch := truth(text); isSwitch {
+		if value, isSwitch := parseBool(text); isSwitch {
 			text = strconv.FormatBool(value)
 		}
 		switch settings, known := table[strings.ToLower(text)]; {
@@ -76,9 +78,9 @@ func choose(table cases, reason string) action {
 		case !known:
 			n.refuse("%s", reason)
 		case settings == "":
-			n.explain(NotNeeded, asItIs)
+			n.explain(NotNeeded, sameByDefault)
 		default:
-			f.say(settings, n)
+			f.setAll(settings, n)
 		}
 	}
 }

@@ -35,19 +35,19 @@ func cloudProvider() action {
 }
 
 func clusterName() action {
-	return changed("name", func(name string) string {
+	return transformed("name", func(name string) string {
 		name = strings.ReplaceAll(dnsName(name), ".", "-")
 		return strings.TrimRight(name[:min(len(name), 63)], "-")
 	}, "expected a DNS label; use --name")
 }
 
-var versionForm = form(`^v?(1\.\d+)(\.\d+)?`)
+var versionPattern = lazyRegexp(`^v?(1\.\d+)(\.\d+)?`)
 
 // version carries the Kubernetes version over if Kubewright supports it. Otherwise it selects the newest supported
 // patch of the same minor version, if there is one.
 func (c *conversion) version(f *field, n *node) {
 	text, _ := n.text()
-	if m := versionForm().FindStringSubmatch(text); m != nil {
+	if m := versionPattern().FindStringSubmatch(text); m != nil {
 		if exact := "v" + m[1] + m[2]; slices.Contains(c.Versions, exact) {
 			f.at("kubernetesVersion").set(exact, n)
 			return
@@ -66,7 +66,7 @@ func (c *conversion) version(f *field, n *node) {
 func plugin(f *field, n *node) {
 	const withPolicies, own = "network.plugin=flannel network.policy=true", "network.plugin=none"
 	if slices.Contains([]string{"weave", "kuberouter", "kube-router"}, n.peek()) {
-		f.say(withPolicies, n)
+		f.setAll(withPolicies, n)
 		n.refuse("Kubewright does not support this network plugin: the cluster file uses flannel, with Calico for " +
 			"NetworkPolicies. To install the plugin yourself, set network.plugin: none")
 		return
@@ -110,8 +110,8 @@ func (c *conversion) uses(plugin string) bool { return c.file.at("network.plugin
 // already set.
 func (c *conversion) assume(settings, why string) {
 	path, _, _ := strings.Cut(settings, "=")
-	if f := c.file.at(path); !f.stated() {
-		c.file.say(settings)
+	if f := c.file.at(path); !f.isSet() {
+		c.file.setAll(settings)
 		f.note = fmt.Sprintf("%s: %s.", strings.NewReplacer("=", " is ", " ", ", ").Replace(settings), why)
 	}
 }
@@ -137,14 +137,14 @@ func externalEndpoint(f *field, n *node) {
 		f.at("endpoint.port").set(port, n)
 	}
 	f.at("endpoint.address").set(strings.ToLower(text), n)
-	f.say("endpoint.kind=external", n)
+	f.setAll("endpoint.kind=external", n)
 }
 
 // externalEtcd converts the endpoints of an external etcd. It writes placeholder paths for the certificates, because
 // the source tools keep them inline or on hosts.
 func externalEtcd(f *field, n *node) {
-	if f.at("etcd.external.endpoints").take(n); f.at("etcd.external.endpoints").stated() {
-		f.say("etcd.external.ca=etcd-ca.crt etcd.external.certificate=etcd-client.crt etcd.external.key=etcd-client.key")
+	if f.at("etcd.external.endpoints").take(n); f.at("etcd.external.endpoints").isSet() {
+		f.setAll("etcd.external.ca=etcd-ca.crt etcd.external.certificate=etcd-client.crt etcd.external.key=etcd-client.key")
 		f.at("etcd.external").note = "Copy the CA certificate, client certificate and client key of the external " +
 			"etcd next to the cluster file, as etcd-ca.crt, etcd-client.crt and etcd-client.key. If that etcd " +
 			"still stores the old cluster, choose a different etcd.external.prefix; otherwise both clusters will " +
@@ -172,9 +172,9 @@ func logins(hostKey, userKey string) action {
 			}
 			r := registry(f, host, item.get(hostKey))
 			apply(r, item, rule{userKey, to("credentials.username")},
-				rule{"password", not("passwords are never copied to the cluster file: see the notes")},
+				rule{"password", notCarried("passwords are never copied to the cluster file: see the notes")},
 				rule{"is_default", only("false", fromBundle)})
-			if login := r.at("credentials"); login.stated() {
+			if login := r.at("credentials"); login.isSet() {
 				variable := "REGISTRY_PASSWORD_" + strings.NewReplacer(".", "_", "-", "_").Replace(
 					strings.ToUpper(dnsName(r.name)))
 				login.at("passwordEnv").set(variable)
@@ -194,8 +194,8 @@ func (c *conversion) finishSettings() {
 	// Nodes use a single port for the API server, so a load balancer on a different port can serve only users. The
 	// nodes then need local load balancers.
 	port := f.at("endpoint.port")
-	if port.stated() && port.value != cmp.Or(f.at("apiServer.port").value, any(int64(6443))) {
-		f.say("endpoint.local=true")
+	if port.isSet() && port.value != cmp.Or(f.at("apiServer.port").value, any(int64(6443))) {
+		f.setAll("endpoint.local=true")
 	}
 	const calico = "Calico needs a bundle from \"kubewright bundle build --with calico\"."
 	for _, n := range []struct{ path, value, note string }{
@@ -213,7 +213,7 @@ func (c *conversion) finishSettings() {
 			at.note = strings.TrimSpace(at.note + " " + n.note)
 		}
 	}
-	if !f.at("kubeProxy.mode").stated() && !f.at("kubeProxy.disabled").stated() {
+	if !f.at("kubeProxy.mode").isSet() && !f.at("kubeProxy.disabled").isSet() {
 		c.note("kube-proxy uses Kubewright's default mode, nftables, instead of iptables. In this mode NodePorts " +
 			"are reachable only at a node's internal addresses; set kubeProxy.mode: iptables to keep the old " +
 			"behaviour.")

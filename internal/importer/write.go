@@ -16,15 +16,15 @@ import (
 
 // written is a rendered cluster file and the fields that it contains.
 type written struct {
-	text   string
-	byPath map[string]*field  // by field path, as reported by validation
-	went   map[*node][]string // the field paths that each source key was copied to
-	notes  []string
+	text    string
+	byPath  map[string]*field  // by field path, as reported by validation
+	targets map[*node][]string // the field paths that each source key was copied to
+	notes   []string
 }
 
 // write renders the fields as YAML. It uses the YAML encoder so that strings are quoted where necessary.
 func write(file *field) (*written, error) {
-	w := &written{byPath: map[string]*field{}, went: map[*node][]string{}}
+	w := &written{byPath: map[string]*field{}, targets: map[*node][]string{}}
 	var b strings.Builder
 	encoder := yaml.NewEncoder(&b)
 	encoder.SetIndent(2)
@@ -42,12 +42,12 @@ func (w *written) node(f *field, path string) *yaml.Node {
 		w.notes = append(w.notes, f.note)
 	}
 	for _, n := range f.from {
-		w.went[n] = append(w.went[n], path)
+		w.targets[n] = append(w.targets[n], path)
 	}
 	if f.value != nil {
 		return scalarNode(f.value)
 	}
-	kids := slices.DeleteFunc(slices.Clone(f.kids), func(k *field) bool { return !k.stated() })
+	kids := slices.DeleteFunc(slices.Clone(f.kids), func(k *field) bool { return !k.isSet() })
 	slices.SortStableFunc(kids, func(a, b *field) int { return cmp.Compare(a.rank, b.rank) })
 	y := &yaml.Node{Kind: yaml.MappingNode}
 	var joined []string
@@ -85,7 +85,7 @@ func scalarNode(value any) *yaml.Node {
 	y := &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(value)}
 	if text, ok := value.(string); ok {
 		y.Tag = "!!str"
-		if _, isSwitch := truth(text); isSwitch || text == "<<" || printable(text) != text {
+		if _, isSwitch := parseBool(text); isSwitch || text == "<<" || printable(text) != text {
 			y.Style = yaml.DoubleQuotedStyle
 		}
 	}
@@ -107,7 +107,7 @@ const maxRounds = 8
 
 // removeInvalid repeatedly removes the fields that validation rejects or warns about, until the file is valid or only
 // the user can fix it. This way the importer does not duplicate the validation rules and follows changes to them.
-func (c *conversion) settle() (*written, error) {
+func (c *conversion) removeInvalid() (*written, error) {
 	for round := 0; ; round++ {
 		w, err := write(c.file)
 		if err != nil {
@@ -116,7 +116,7 @@ func (c *conversion) settle() (*written, error) {
 		problems, removed := validate(c.Output, w.text), false
 		for _, p := range problems {
 			f := w.culprit(p.Field)
-			if f == nil || !f.stated() || round == maxRounds {
+			if f == nil || !f.isSet() || round == maxRounds {
 				continue
 			}
 			reason := strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
@@ -144,10 +144,10 @@ func validate(name, text string) []v1alpha1.Problem {
 var (
 	// essential matches fields that are never removed, because the file would then describe different hosts, CIDRs or
 	// etcd. The user has to correct them.
-	essential = form(`^(|name|hosts|hosts\[\d+\](\.(name|address|roles|internalAddresses).*)?|etcd\.external.*|` +
+	essential = lazyRegexp(`^(|name|hosts|hosts\[\d+\](\.(name|address|roles|internalAddresses).*)?|etcd\.external.*|` +
 		`network\.(pod|service)Ranges.*)$`)
 	// whole matches sections that are removed entirely if one of their required fields is missing.
-	whole = form(`(\]|^endpoint|\.credentials|\.proxy)$`)
+	whole = lazyRegexp(`(\]|^endpoint|\.credentials|\.proxy)$`)
 )
 
 // culprit returns the field to remove to fix a problem at path, or nil if no removal would help.

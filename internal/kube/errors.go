@@ -59,7 +59,7 @@ func BudgetCause(err error) string {
 
 // IsTransient reports whether retrying may help: no server responds, the server is temporarily unable to serve the
 // request, or a prerequisite does not exist yet.
-func MayPass(err error) bool {
+func IsTransient(err error) bool {
 	// A full etcd stays full until its alarm is disarmed.
 	if errors.Is(err, context.Canceled) || err != nil && strings.Contains(err.Error(), "database space exceeded") {
 		return false

@@ -85,15 +85,15 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from
 	// silently sharing connections.
 	cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return impatient{next} })
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return noEvictionRetry{next} })
 	return cfg, nil
 }
 
 // noEvictionRetry removes Retry-After from eviction responses, so that the caller learns immediately that an eviction
 // was refused. Otherwise client-go would retry silently for minutes.
-type impatient struct{ http.RoundTripper }
+type noEvictionRetry struct{ http.RoundTripper }
 
-func (t impatient) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t noEvictionRetry) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err == nil && strings.HasSuffix(r.URL.Path, "/"+eviction) {
 		answer.Header.Del("Retry-After")
@@ -113,7 +113,7 @@ func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, er
 	if err != nil {
 		return nil, err
 	}
-	return c.answer(api.Get(ctx, r.Name, metav1.GetOptions{}))
+	return c.result(api.Get(ctx, r.Name, metav1.GetOptions{}))
 }
 
 // GetCached reads an object from the API server's cache, which may be slightly stale. It is cheap for the server and
@@ -123,14 +123,14 @@ func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructur
 	if err != nil {
 		return nil, err
 	}
-	return c.answer(api.Get(ctx, r.Name, metav1.GetOptions{ResourceVersion: cached}))
+	return c.result(api.Get(ctx, r.Name, metav1.GetOptions{ResourceVersion: cached}))
 }
 
 // cached is the resource version that accepts any version (Kubernetes API concepts, "Resource versions").
 const cached = "0"
 
 // Apply applies an object with forced server-side apply and returns the result. A dry run changes nothing.
-func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, trial bool) (*unstructured.Unstructured,
+func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, dryRun bool) (*unstructured.Unstructured,
 	error) {
 	r := RefOf(object)
 	api, err := c.resource(r)
@@ -138,10 +138,10 @@ func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, t
 		return nil, err
 	}
 	o := metav1.ApplyOptions{FieldManager: FieldManager, Force: true}
-	if trial {
+	if dryRun {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
-	return c.answer(api.Apply(ctx, r.Name, object, o))
+	return c.result(api.Apply(ctx, r.Name, object, o))
 }
 
 // Patch patches an object or one of its subresources ("approval", "status").
@@ -151,7 +151,7 @@ func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch [
 	if err != nil {
 		return nil, err
 	}
-	return c.answer(api.Patch(ctx, r.Name, kind, patch, metav1.PatchOptions{FieldManager: FieldManager},
+	return c.result(api.Patch(ctx, r.Name, kind, patch, metav1.PatchOptions{FieldManager: FieldManager},
 		subresources...))
 }
 
@@ -186,7 +186,7 @@ func (c *Client) EachWith(ctx context.Context, of Ref, fields string, do func(*u
 	for o := (metav1.ListOptions{Limit: pageSize, FieldSelector: fields}); ; {
 		l, err := api.List(ctx, o)
 		if err != nil {
-			return c.note(err)
+			return c.noteFailure(err)
 		}
 		for i := range l.Items {
 			do(&l.Items[i])
@@ -207,7 +207,7 @@ func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unst
 	}
 	l, err := api.List(ctx, o)
 	if err != nil {
-		return nil, c.note(err)
+		return nil, c.noteFailure(err)
 	}
 	return l.Items, nil
 }
@@ -246,7 +246,7 @@ func (c *Client) Metrics(ctx context.Context, line func(string)) error {
 	}
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return c.note(err)
+		return c.noteFailure(err)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
@@ -272,21 +272,21 @@ func (c *Client) Delete(ctx context.Context, r Ref) error {
 	if IsNotFound(err) {
 		return nil
 	}
-	return c.note(err)
+	return c.noteFailure(err)
 }
 
 // DeleteNow deletes the given instance of an object with grace period 0. Use it for objects that no longer run
 // anywhere. It is not an error if the object is gone or was replaced by another with the same name.
 func (c *Client) DeleteNow(ctx context.Context, object *unstructured.Unstructured) error {
-	return c.deleteRead(ctx, object, new(int64(0)))
+	return c.deleteByUID(ctx, object, new(int64(0)))
 }
 
 // DeleteGracefully is like DeleteNow, but honors the object's grace period.
-func (c *Client) DeleteRead(ctx context.Context, object *unstructured.Unstructured) error {
-	return c.deleteRead(ctx, object, nil)
+func (c *Client) DeleteGracefully(ctx context.Context, object *unstructured.Unstructured) error {
+	return c.deleteByUID(ctx, object, nil)
 }
 
-func (c *Client) deleteRead(ctx context.Context, object *unstructured.Unstructured, grace *int64) error {
+func (c *Client) deleteByUID(ctx context.Context, object *unstructured.Unstructured, grace *int64) error {
 	r := RefOf(object)
 	api, err := c.resource(r)
 	if err != nil {
@@ -299,7 +299,7 @@ func (c *Client) deleteRead(ctx context.Context, object *unstructured.Unstructur
 	if IsNotFound(err) || IsConflict(err) {
 		return nil
 	}
-	return c.note(err)
+	return c.noteFailure(err)
 }
 
 // Evict requests the graceful eviction of the given instance of a Pod. If a PodDisruptionBudget blocks it, the error
@@ -325,7 +325,7 @@ func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) erro
 	if IsNotFound(err) || IsConflict(err) {
 		return nil
 	}
-	return c.note(err)
+	return c.noteFailure(err)
 }
 
 // resource returns the dynamic client for a kind. For lists, an empty namespace selects all namespaces.
@@ -342,23 +342,23 @@ func (c *Client) resource(r Ref) (dynamic.ResourceInterface, error) {
 	return c.dynamic.Resource(k.resource()).Namespace(r.Namespace), nil
 }
 
-func (c *Client) answer(u *unstructured.Unstructured, err error) (*unstructured.Unstructured, error) {
+func (c *Client) result(u *unstructured.Unstructured, err error) (*unstructured.Unstructured, error) {
 	if err != nil {
-		return nil, c.note(err)
+		return nil, c.noteFailure(err)
 	}
 	return u, nil
 }
 
 // noteFailure marks the client as lost after a server failure. If the server did not respond, it returns an
 // *UnreachableError, and otherwise err.
-func (c *Client) note(err error) error {
+func (c *Client) noteFailure(err error) error {
 	code := status(err)
 	if err == nil || errors.Is(err, context.Canceled) || code != 0 && code < http.StatusInternalServerError {
 		return err
 	}
 	c.lost.Store(true)
 	if code == 0 {
-		return &UnreachableError{Reasons: []string{c.Server + ": it was ready, but then failed: " + plain(err).Error()},
+		return &UnreachableError{Reasons: []string{c.Server + ": it was ready, but then failed: " + rootCause(err).Error()},
 			Before: true}
 	}
 	return err

@@ -117,7 +117,7 @@ func TestKindsAndNamespaces(t *testing.T) {
 		{APIVersion: "v1", Kind: "ConfigMap", Name: "x"}, {APIVersion: "v1", Kind: "Node", Namespace: "a", Name: "x"},
 		{APIVersion: "v1", Kind: "Deployment", Namespace: "a", Name: "x"},
 	} {
-		if _, err := c.Get(t.Context(), r); err == nil || kube.IsNotFound(err) || kube.MayPass(err) {
+		if _, err := c.Get(t.Context(), r); err == nil || kube.IsNotFound(err) || kube.IsTransient(err) {
 			t.Errorf("%s %v: %v", r.APIVersion, r, err)
 		}
 	}
@@ -147,7 +147,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	closed, quiet := closedPort(t), unresponsive(t)
 	_, err := kube.Open(t.Context(), a.Kubeconfig, []string{closed, a.Address, quiet, other.Address})
 	u, ok := errors.AsType[*kube.UnreachableError](err)
-	if !ok || len(u.Reasons) != 4 || !kube.MayPass(err) {
+	if !ok || len(u.Reasons) != 4 || !kube.IsTransient(err) {
 		t.Fatalf("error = %v", err)
 	}
 	for i, want := range []string{closed + ": connect: connection refused",
@@ -205,12 +205,12 @@ func TestWhatMayPass(t *testing.T) {
 	} {
 		a.SetFailure(func(*http.Request) *fake.Failure { return &f.Failure })
 		_, err := c.Apply(t.Context(), configMap("b", ""), false)
-		if err == nil || kube.MayPass(err) != f.passes || kube.QuotesObject(err) != f.quotes {
-			t.Errorf("%d: %v: transient %t, quotes the object %t", f.Code, err, kube.MayPass(err), kube.QuotesObject(err))
+		if err == nil || kube.IsTransient(err) != f.passes || kube.QuotesObject(err) != f.quotes {
+			t.Errorf("%d: %v: transient %t, quotes the object %t", f.Code, err, kube.IsTransient(err), kube.QuotesObject(err))
 		}
 	}
 	a.Close()
-	if _, err := c.Apply(t.Context(), configMap("b", ""), false); !kube.MayPass(err) {
+	if _, err := c.Apply(t.Context(), configMap("b", ""), false); !kube.IsTransient(err) {
 		t.Errorf("stopped server: %v", err)
 	}
 }
@@ -250,7 +250,7 @@ func TestPool(t *testing.T) {
 	}
 	other.Close()
 	c, _ := p.Open(t.Context(), a.Kubeconfig, servers)
-	if _, err := c.Get(t.Context(), ref); !kube.MayPass(err) {
+	if _, err := c.Get(t.Context(), ref); !kube.IsTransient(err) {
 		t.Errorf("stopped server: %v", err)
 	}
 	for range 2 {

@@ -11,7 +11,7 @@ import (
 
 // failureCacheTime is how long the Pool remembers that no server was ready, because many objects are requested in quick
 // succession.
-const silence = time.Second
+const failureCacheTime = time.Second
 
 // Pool caches clients, so that many requests share one connection. It replaces a client whose server has failed. It is
 // safe for concurrent use. A nil Pool caches nothing.
@@ -45,7 +45,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 		a.client.Close()
 		a.client = nil
 	}
-	if a.failed != nil && time.Since(a.at) < silence {
+	if a.failed != nil && time.Since(a.at) < failureCacheTime {
 		return nil, a.failed
 	}
 	c, err := Open(ctx, kubeconfig, servers)

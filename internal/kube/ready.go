@@ -78,7 +78,7 @@ func ready(ctx context.Context, h *http.Client, server string) error {
 		return fmt.Errorf("no response within %s", readyTime)
 	}
 	if err != nil {
-		return plain(err)
+		return rootCause(err)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode == http.StatusOK {
@@ -113,7 +113,7 @@ func Unhealthy(status string, body []byte) string {
 }
 
 // rootCause strips the request's method and URL from an error.
-func plain(err error) error {
+func rootCause(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		if u.Timeout() {
 			return errors.New("the request timed out")

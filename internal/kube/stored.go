@@ -33,7 +33,7 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 	for _, v := range versions {
 		resources, err := c.discover(ctx, v)
 		if err != nil {
-			return nil, c.note(fmt.Errorf("discovering the resources of %s: %w", v, err))
+			return nil, c.noteFailure(fmt.Errorf("discovering the resources of %s: %w", v, err))
 		}
 		for _, r := range resources {
 			if _, known := found[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
@@ -76,5 +76,5 @@ func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.
 func (c *Client) Rewrite(ctx context.Context, of schema.GroupVersionResource, namespace, name string) error {
 	_, err := c.dynamic.Resource(of).Namespace(namespace).Patch(ctx, name, types.MergePatchType, []byte("{}"),
 		metav1.PatchOptions{FieldManager: FieldManager})
-	return c.note(err)
+	return c.noteFailure(err)
 }

@@ -24,7 +24,7 @@ func (n subnet) machines() netip.Prefix { return netip.PrefixFrom(n.at(0), 25) }
 
 func (n subnet) gateway() netip.Addr { return n.at(1) }
 
-func (n subnet) outside() netip.Addr { return n.at(254) }
+func (n subnet) hostAddr() netip.Addr { return n.at(254) }
 
 func (n subnet) machine(index int) netip.Addr { return n.at(byte(firstMachine + index)) }
 

@@ -12,7 +12,7 @@ func TestSubnetAddresses(t *testing.T) {
 		256: {"198.19.0.0/24", "198.19.0.1", "198.19.0.254", "198.19.0.11"},
 		511: {"198.19.255.0/24", "198.19.255.1", "198.19.255.254", "198.19.255.11"},
 	} {
-		got := [4]string{n.prefix().String(), n.gateway().String(), n.outside().String(), n.machine(0).String()}
+		got := [4]string{n.prefix().String(), n.gateway().String(), n.hostAddr().String(), n.machine(0).String()}
 		if got != want {
 			t.Errorf("subnet %d: %v, want %v", n, got, want)
 		}
@@ -20,11 +20,11 @@ func TestSubnetAddresses(t *testing.T) {
 		if !n.machines().Contains(last) || !n.machines().Contains(n.gateway()) {
 			t.Errorf("subnet %d: machine %s or its gateway is not in the machines' network %s", n, last, n.machines())
 		}
-		if n.machines().Contains(n.outside()) {
+		if n.machines().Contains(n.hostAddr()) {
 			t.Errorf(
 				"subnet %d: the container host is in the machines' network, so they would bypass the gateway", n)
 		}
-		if !netip.MustParsePrefix("198.18.0.0/15").Contains(n.outside()) {
+		if !netip.MustParsePrefix("198.18.0.0/15").Contains(n.hostAddr()) {
 			t.Errorf("subnet %d is outside the range for tests", n)
 		}
 	}

@@ -154,13 +154,13 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 				err = errors.Join(writeCgroup(dir, "cpu.cfs_period_us", strconv.Itoa(period)),
 					writeCgroup(dir, "cpu.cfs_quota_us", quota))
 			case c == "memory" && h.v2:
-				err = errors.Join(writeCgroup(dir, "memory.max", bytes2), writeWhereKnown(dir, "memory.swap.max",
+				err = errors.Join(writeCgroup(dir, "memory.max", bytes2), writeIfSupported(dir, "memory.swap.max",
 					swap2))
 			case c == "memory":
 				// The memory+swap limit must never be below the memory limit, so lift it first.
-				err = errors.Join(writeWhereKnown(dir, "memory.memsw.limit_in_bytes", "-1"),
+				err = errors.Join(writeIfSupported(dir, "memory.memsw.limit_in_bytes", "-1"),
 					writeCgroup(dir, "memory.limit_in_bytes", bytes),
-					writeWhereKnown(dir, "memory.memsw.limit_in_bytes", bytes))
+					writeIfSupported(dir, "memory.memsw.limit_in_bytes", bytes))
 			}
 			if err != nil {
 				return fmt.Errorf("setting the limits of cgroup %s: %w", g.path, err)
@@ -171,7 +171,7 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 }
 
 // writeIfSupported is like writeCgroup but ignores a missing file, for kernels without swap accounting.
-func writeWhereKnown(dir, file, value string) error {
+func writeIfSupported(dir, file, value string) error {
 	if err := writeCgroup(dir, file, value); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -46,7 +46,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := checkName("machine", names[o.Count-1]); err != nil {
 		return err
 	}
-	if releaseOf(o.Debian) == "" {
+	if codeName(o.Debian) == "" {
 		return invalid("unsupported Debian version %d: expected 12 or 13", o.Debian)
 	}
 	if o.Disk < 1<<30 {
@@ -67,7 +67,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 		return err
 	}
 	defer release()
-	rootfs, err := s.ensureRootFS(ctx, releaseOf(o.Debian))
+	rootfs, err := s.ensureRootFS(ctx, codeName(o.Debian))
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := ensureKey(s.IdentityFile(), "machines-"+s.config.Name); err != nil {
 		return err
 	}
-	wanted, err := s.order(names, o, rootfs)
+	wanted, err := s.saveSpecs(names, o, rootfs)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 }
 
 // saveSpecs stores the specification of each named machine and returns the specifications.
-func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, error) {
+func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, error) {
 	all, err := s.machines()
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, erro
 }
 
 // forEachMachine calls do for all machines concurrently and returns their joined errors.
-func each(ctx context.Context, machines []machine, do func(context.Context, machine) error) error {
+func forEachMachine(ctx context.Context, machines []machine, do func(context.Context, machine) error) error {
 	var all sync.WaitGroup
 	failures := make([]error, len(machines))
 	for i, m := range machines {
@@ -157,7 +157,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 	if err := s.connectNetwork(st); err != nil {
 		return err
 	}
-	return each(ctx, machines, func(ctx context.Context, m machine) error {
+	return forEachMachine(ctx, machines, func(ctx context.Context, m machine) error {
 		began := time.Now()
 		g, err := s.cgroup(m.Name)
 		if err != nil {
@@ -175,7 +175,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 		} else if err := g.limit(m.CPUs, m.Memory); err != nil {
 			return err
 		}
-		if slices.Contains(cutFrom(st.Cuts, m.Name), everybody) {
+		if slices.Contains(cutFrom(st.Cuts, m.Name), allPeers) {
 			s.config.Progress(m.Name, "running, but cut off from the network (use \"machines heal\" to reconnect it)")
 			return nil
 		}
@@ -245,7 +245,7 @@ func (s *Set) consoleTail(name string) string {
 }
 
 // withMachines locks the set and calls do with the named machines, or with all machines if names is empty.
-func (s *Set) change(ctx context.Context, names []string, do func(state, []machine) error) error {
+func (s *Set) withMachines(ctx context.Context, names []string, do func(state, []machine) error) error {
 	if _, err := s.load(); err != nil {
 		return err // checked first, because locking creates the set's directory
 	}
@@ -271,17 +271,17 @@ func (s *Set) Start(ctx context.Context, names ...string) error {
 		return err
 	}
 	s.prepareKernel()
-	return s.change(ctx, names, func(st state, picked []machine) error { return s.start(ctx, st, picked) })
+	return s.withMachines(ctx, names, func(st state, picked []machine) error { return s.start(ctx, st, picked) })
 }
 
 // Stop shuts down the named machines gracefully, or all if none are named. A machine that is still running after the
 // patience period is powered off.
 func (s *Set) Stop(ctx context.Context, patience time.Duration, names ...string) error {
-	return s.change(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
+	return s.withMachines(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
 }
 
 func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine) error {
-	return each(ctx, picked, func(ctx context.Context, m machine) error {
+	return forEachMachine(ctx, picked, func(ctx context.Context, m machine) error {
 		g, err := s.cgroup(m.Name)
 		if err != nil {
 			return err
@@ -313,11 +313,11 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 // Kill cuts the power of the named machines, or all if none are named, without warning their processes. Unlike in a
 // real power failure, unsynced writes are not lost, because they are in the container host's page cache.
 func (s *Set) Kill(ctx context.Context, names ...string) error {
-	return s.change(ctx, names, func(_ state, picked []machine) error { return s.kill(ctx, picked) })
+	return s.withMachines(ctx, names, func(_ state, picked []machine) error { return s.kill(ctx, picked) })
 }
 
 func (s *Set) kill(ctx context.Context, picked []machine) error {
-	return each(ctx, picked, func(ctx context.Context, m machine) error {
+	return forEachMachine(ctx, picked, func(ctx context.Context, m machine) error {
 		g, err := s.cgroup(m.Name)
 		if err != nil {
 			return err
@@ -349,7 +349,7 @@ func (s *Set) clear(ctx context.Context, g cgroup) error {
 
 // Restart shuts down and starts the named machines, or all if none are named.
 func (s *Set) Restart(ctx context.Context, patience time.Duration, names ...string) error {
-	return s.change(ctx, names, func(st state, picked []machine) error {
+	return s.withMachines(ctx, names, func(st state, picked []machine) error {
 		if err := s.stop(ctx, patience, picked); err != nil {
 			return err
 		}
@@ -364,9 +364,9 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
 	}
-	return s.change(ctx, names, func(st state, picked []machine) error {
+	return s.withMachines(ctx, names, func(st state, picked []machine) error {
 		for i, m := range picked {
-			rootfs, err := s.ensureRootFS(ctx, releaseOf(m.Debian))
+			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian))
 			if err != nil {
 				return err
 			}
@@ -476,8 +476,8 @@ func (s *Set) cuts(ctx context.Context, name string, others []string,
 	if slices.Contains(others, name) {
 		return invalid("machine %s cannot be cut off from itself", name)
 	}
-	return s.change(ctx, append([]string{name}, others...), func(st state, _ []machine) error {
-		pairs := [][2]string{pair(name, everybody)}
+	return s.withMachines(ctx, append([]string{name}, others...), func(st state, _ []machine) error {
+		pairs := [][2]string{pair(name, allPeers)}
 		if len(others) > 0 {
 			pairs = nil
 			for _, o := range others {
@@ -498,10 +498,10 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 	if rate != 0 && rate < 64_000 {
 		return invalid("invalid link rate of %d bits per second: expected at least 64,000, or 0 for no limit", rate)
 	}
-	return s.change(ctx, names, func(_ state, picked []machine) error {
+	return s.withMachines(ctx, names, func(_ state, picked []machine) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("timed out after %s", readyTimeout))
 		defer cancel()
-		return each(ctx, picked, func(ctx context.Context, m machine) error {
+		return forEachMachine(ctx, picked, func(ctx context.Context, m machine) error {
 			m.LinkRate = rate
 			if err := writeJSON(s.machineFile(m.Name, "machine.json"), m); err != nil {
 				return err

@@ -29,7 +29,7 @@ const (
 func (s *Set) netnsPath() string { return filepath.Join(s.dir(), "network") }
 
 // hostLink returns the name of the set's link on the container host.
-func (n subnet) wireOutside() string { return fmt.Sprintf("kw%d", n) }
+func (n subnet) hostLink() string { return fmt.Sprintf("kw%d", n) }
 
 // connectNetwork creates the missing parts of the set's network.
 func (s *Set) connectNetwork(st state) error {
@@ -38,7 +38,7 @@ func (s *Set) connectNetwork(st state) error {
 		return fmt.Errorf("creating network namespace %s: %w", s.netnsPath(), err)
 	}
 	defer ns.Close()
-	if err := s.wire(st.Subnet, ns); err != nil {
+	if err := s.connectHost(st.Subnet, ns); err != nil {
 		return fmt.Errorf("connecting the set's network to this computer: %w", err)
 	}
 	err = inNetns(ns, func() error {
@@ -54,7 +54,7 @@ func (s *Set) connectNetwork(st state) error {
 				return err
 			}
 		}
-		if err := s.switchOn(st.Subnet); err != nil {
+		if err := s.setUpBridge(st.Subnet); err != nil {
 			return err
 		}
 		// The first ARP request reaches a booting machine before it can reply, so retransmit quickly.
@@ -91,17 +91,17 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 }
 
 // connectHost creates the veth pair between the container host and the set's network, and the route to the machines.
-func (s *Set) wire(n subnet, ns netns.NsHandle) error {
-	link, err := netlink.LinkByName(n.wireOutside())
+func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
+	link, err := netlink.LinkByName(n.hostLink())
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		err = netlink.LinkAdd(&netlink.Veth{
-			LinkAttrs: netlink.LinkAttrs{Name: n.wireOutside()},
+			LinkAttrs: netlink.LinkAttrs{Name: n.hostLink()},
 			PeerName:  wireName, PeerNamespace: netlink.NsFd(ns),
 		})
 		if err != nil {
 			return err
 		}
-		link, err = netlink.LinkByName(n.wireOutside())
+		link, err = netlink.LinkByName(n.hostLink())
 	}
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (s *Set) wire(n subnet, ns netns.NsHandle) error {
 	if err := netlink.LinkSetAlias(link, "kubewright machines, set "+s.config.Name); err != nil {
 		return err
 	}
-	if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: ipNet(netip.PrefixFrom(n.outside(), 32)),
+	if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: ipNet(netip.PrefixFrom(n.hostAddr(), 32)),
 		Scope: unix.RT_SCOPE_LINK}); err != nil {
 		return err
 	}
@@ -117,12 +117,12 @@ func (s *Set) wire(n subnet, ns netns.NsHandle) error {
 		return err
 	}
 	return netlink.RouteReplace(&netlink.Route{
-		LinkIndex: link.Attrs().Index, Dst: ipNet(n.machines()), Gw: n.gateway().AsSlice(), Src: n.outside().AsSlice(),
+		LinkIndex: link.Attrs().Index, Dst: ipNet(n.machines()), Gw: n.gateway().AsSlice(), Src: n.hostAddr().AsSlice(),
 		Flags: int(netlink.FLAG_ONLINK),
 	})
 }
 
-func (s *Set) switchOn(n subnet) error {
+func (s *Set) setUpBridge(n subnet) error {
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (s *Set) switchOn(n subnet) error {
 		return err
 	}
 	return netlink.RouteReplace(&netlink.Route{LinkIndex: wire.Attrs().Index,
-		Dst: ipNet(netip.PrefixFrom(n.outside(), 32)), Src: n.gateway().AsSlice(), Scope: unix.RT_SCOPE_LINK})
+		Dst: ipNet(netip.PrefixFrom(n.hostAddr(), 32)), Src: n.gateway().AsSlice(), Scope: unix.RT_SCOPE_LINK})
 }
 
 // plugIn creates a machine's network for one boot: a new namespace with one device, eth0, connected to the set's
@@ -232,9 +232,9 @@ func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 
 // disconnectNetwork removes the set's network.
 func (s *Set) disconnectNetwork(n subnet) error {
-	if link, err := netlink.LinkByName(n.wireOutside()); err == nil {
+	if link, err := netlink.LinkByName(n.hostLink()); err == nil {
 		if err := netlink.LinkDel(link); err != nil {
-			return fmt.Errorf("removing link %s: %w", n.wireOutside(), err)
+			return fmt.Errorf("removing link %s: %w", n.hostLink(), err)
 		}
 	}
 	return s.removeNetns()

@@ -158,7 +158,7 @@ func probeRules() error {
 		}
 	}
 	nft := exec.Command("unshare", "--net", "nft", "-f", "-")
-	nft.Stdin = strings.NewReader(trafficRules([][2]string{{everybody, "a"}}, map[string]string{"a": "a"}))
+	nft.Stdin = strings.NewReader(trafficRules([][2]string{{allPeers, "a"}}, map[string]string{"a": "a"}))
 	if out, err := nft.CombinedOutput(); err != nil {
 		return fmt.Errorf("loading a test ruleset: %w: %s; load the modules: modprobe -a nf_tables nft_meta_bridge", err,
 			strings.TrimSpace(string(out)))
@@ -170,7 +170,7 @@ func probeRules() error {
 func (s *Set) probeDiskSpace() error {
 	const need = 2 << 30
 	for _, dir := range []string{s.config.StateDir, s.config.CacheDir} {
-		free, err := roomFor(dir)
+		free, err := freeSpace(dir)
 		if err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func (s *Set) loadShared() {
 }
 
 // freeSpace returns the available bytes on the file system that contains, or would contain, a path.
-func roomFor(path string) (int64, error) {
+func freeSpace(path string) (int64, error) {
 	for {
 		var st unix.Statfs_t
 		err := unix.Statfs(path, &st)

@@ -38,7 +38,7 @@ var releases = map[int]string{12: "bookworm", 13: "trixie"}
 
 // codeName returns the code name of a Debian version, or "" if the version is unsupported. Version 0 means
 // DefaultDebian.
-func releaseOf(debian int) string { return releases[cmp.Or(debian, DefaultDebian)] }
+func codeName(debian int) string { return releases[cmp.Or(debian, DefaultDebian)] }
 
 // packages returns the sorted packages of the set's root file system.
 func (s *Set) packages() []string {

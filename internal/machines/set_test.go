@@ -37,7 +37,7 @@ func TestNames(t *testing.T) {
 func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 	s := testSet(t)
 	o := UpOptions{Hardware: Hardware{CPUs: 1, Memory: 1 << 30, Disk: 2 << 30}}
-	if _, err := s.order([]string{"m1", "m2", "m3"}, o, "old"); err != nil {
+	if _, err := s.saveSpecs([]string{"m1", "m2", "m3"}, o, "old"); err != nil {
 		t.Fatal(err)
 	}
 	key, err := os.ReadFile(s.machineFile("m3", hostKeyFile))
@@ -48,7 +48,7 @@ func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	o = UpOptions{Hardware: Hardware{CPUs: 4, Memory: 8 << 30, Disk: 9 << 30}, SetMemory: true}
-	wanted, err := s.order([]string{"m3", "m4"}, o, "new")
+	wanted, err := s.saveSpecs([]string{"m3", "m4"}, o, "new")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestOrderEndsWithTheAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.order([]string{"one-more"}, UpOptions{}, "r"); err == nil ||
+	if _, err := s.saveSpecs([]string{"one-more"}, UpOptions{}, "r"); err == nil ||
 		!strings.Contains(err.Error(), "no address left") {
 		t.Error(err)
 	}
@@ -92,7 +92,7 @@ func TestPickNamesEverythingUnknown(t *testing.T) {
 	if err := s.save(state{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.order([]string{"m1"}, UpOptions{}, "r"); err != nil {
+	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "r"); err != nil {
 		t.Fatal(err)
 	}
 	_, err := s.pick([]string{"x", "m1", "y"})
@@ -110,7 +110,7 @@ func TestLeftOversOfAMachineHaveNoPartInTheNext(t *testing.T) {
 	if err := os.WriteFile(s.diskFile("m1"), []byte("a disk"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.order([]string{"m1"}, UpOptions{}, "r"); err != nil {
+	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "r"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(s.diskFile("m1")); !errors.Is(err, fs.ErrNotExist) {
@@ -207,7 +207,7 @@ func TestLockEndsWithTheContext(t *testing.T) {
 
 func TestStaleRootFileSystemsGo(t *testing.T) {
 	s := testSet(t)
-	if _, err := s.order([]string{"m1"}, UpOptions{}, "rootfs-a-used"); err != nil {
+	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "rootfs-a-used"); err != nil {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"rootfs-a-current", "rootfs-a-used", "rootfs-a-old", "rootfs-a-current.unfinished",
@@ -260,7 +260,7 @@ func TestPackagesOfASetMakeItsRootFileSystemAnother(t *testing.T) {
 
 func TestSSHFiles(t *testing.T) {
 	s := testSet(t)
-	if _, err := s.order([]string{"m1"}, UpOptions{}, "r"); err != nil {
+	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "r"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.writeSSHFiles(3); err != nil {

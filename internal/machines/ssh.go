@@ -117,7 +117,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 		return nil, err
 	}
 	address := net.JoinHostPort(st.Subnet.machine(picked[0].Index).String(), "22")
-	conn, err := dialPatiently(ctx, address)
+	conn, err := dialWithRetries(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to machine %s: %w", name, err)
 	}
@@ -138,9 +138,9 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 
 // dialWithRetries connects within 3.5 s. If a booting machine misses the first SYN, the kernel retransmits it only
 // after 1 s, so a new attempt is faster. The timeout grows because an emulated computer needs longer for each attempt.
-func dialPatiently(ctx context.Context, address string) (net.Conn, error) {
+func dialWithRetries(ctx context.Context, address string) (net.Conn, error) {
 	for patience := 500 * time.Millisecond; ; patience *= 2 {
-		conn, err := (&net.Dialer{Timeout: patience, Control: giveUpSoon}).DialContext(ctx, "tcp", address)
+		conn, err := (&net.Dialer{Timeout: patience, Control: setUserTimeout}).DialContext(ctx, "tcp", address)
 		var timeout net.Error
 		if err == nil || ctx.Err() != nil || patience >= 2*time.Second || !errors.As(err, &timeout) ||
 			!timeout.Timeout() {
@@ -151,7 +151,7 @@ func dialPatiently(ctx context.Context, address string) (net.Conn, error) {
 
 // setUserTimeout makes a connection fail when sent data is unacknowledged for 2 s, which means that the machine was
 // powered off or cut off. The kernel of a busy machine still acknowledges data.
-func giveUpSoon(_, _ string, c syscall.RawConn) error {
+func setUserTimeout(_, _ string, c syscall.RawConn) error {
 	var err error
 	return errors.Join(c.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 2000)

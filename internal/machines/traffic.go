@@ -12,7 +12,7 @@ import (
 )
 
 // allPeers, as one side of a cut, stands for all other machines and the container host.
-const everybody = "*"
+const allPeers = "*"
 
 // pair returns two machine names in the sorted order in which cuts are stored.
 func pair(a, b string) [2]string {
@@ -44,9 +44,9 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 	for _, c := range cuts {
 		a, b := ports[c[0]], ports[c[1]]
 		switch {
-		case b == "" || a == "" && c[0] != everybody:
+		case b == "" || a == "" && c[0] != allPeers:
 			continue // the machine no longer exists
-		case c[0] == everybody:
+		case c[0] == allPeers:
 			drop(&forward, fmt.Sprintf("iifname %q", b))
 			drop(&forward, fmt.Sprintf("oifname %q", b))
 			drop(&input, fmt.Sprintf("iifname %q", b))

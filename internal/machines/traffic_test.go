@@ -8,7 +8,7 @@ import (
 
 func TestTrafficRules(t *testing.T) {
 	ports := map[string]string{"a": "m0", "b": "m1", "c": "m2"}
-	got := trafficRules([][2]string{pair("b", "a"), pair("c", everybody)}, ports)
+	got := trafficRules([][2]string{pair("b", "a"), pair("c", allPeers)}, ports)
 	want := `table bridge cuts
 delete table bridge cuts
 table bridge cuts {
@@ -32,7 +32,7 @@ table bridge cuts {
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
-	if strings.Contains(trafficRules([][2]string{pair("a", "gone"), pair("gone", everybody)}, ports), "drop") {
+	if strings.Contains(trafficRules([][2]string{pair("a", "gone"), pair("gone", allPeers)}, ports), "drop") {
 		t.Error("a cut of a removed machine is not skipped")
 	}
 	if strings.Contains(trafficRules(nil, ports), "drop") {
@@ -41,8 +41,8 @@ table bridge cuts {
 }
 
 func TestCuts(t *testing.T) {
-	cuts := [][2]string{pair("b", "a"), pair("a", "c"), pair("c", everybody)}
-	for name, want := range map[string][]string{"a": {"b", "c"}, "b": {"a"}, "c": {"a", everybody}, "d": nil} {
+	cuts := [][2]string{pair("b", "a"), pair("a", "c"), pair("c", allPeers)}
+	for name, want := range map[string][]string{"a": {"b", "c"}, "b": {"a"}, "c": {"a", allPeers}, "d": nil} {
 		if got := cutFrom(cuts, name); !slices.Equal(got, want) {
 			t.Errorf("%s is cut from %q, want %q", name, got, want)
 		}

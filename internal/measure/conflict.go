@@ -28,18 +28,18 @@ type Conflict struct {
 // IPv6 addresses, for which the kernel detects duplicates itself, and addresses outside this machine's networks.
 func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
-	cards := ownCards()
+	cards := localMACs()
 	for _, a := range own {
 		if !a.Is4() {
 			continue
 		}
-		link, err := linkOf(a)
+		link, err := findARPLink(a)
 		if link == nil && err == nil {
 			continue
 		}
 		c := Conflict{Address: a}
 		if err == nil {
-			c.Hardware, err = whoElse(ctx, link, cards, a, wait)
+			c.Hardware, err = probeAddress(ctx, link, cards, a, wait)
 		}
 		if err != nil {
 			c.Why = err.Error()
@@ -51,7 +51,7 @@ func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conf
 
 // localMACs returns all MAC addresses of this machine. They are needed because the kernel answers ARP for its addresses
 // on every interface (arp_ignore, Documentation/networking/ip-sysctl.rst).
-func ownCards() []net.HardwareAddr {
+func localMACs() []net.HardwareAddr {
 	links, err := netlink.LinkList()
 	if err != nil {
 		return nil // the probe will fail for the same reason
@@ -65,7 +65,7 @@ func ownCards() []net.HardwareAddr {
 
 // findARPLink returns the interface that has the address or, failing that, whose subnet contains it. It considers only
 // Ethernet interfaces that use ARP, and returns nil if none matches.
-func linkOf(a netip.Addr) (netlink.Link, error) {
+func findARPLink(a netip.Addr) (netlink.Link, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ const (
 )
 
 // arpProbe returns an ARP request for an address, with the sender address 0.0.0.0.
-func asking(hardware net.HardwareAddr, a netip.Addr) []byte {
+func arpProbe(hardware net.HardwareAddr, a netip.Addr) []byte {
 	b := binary.BigEndian.AppendUint16(nil, 1) // Ethernet
 	b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IP)
 	b = append(b, 6, 4)
@@ -110,7 +110,7 @@ func asking(hardware net.HardwareAddr, a netip.Addr) []byte {
 
 // conflictingMAC returns the sender's MAC address if the ARP packet b shows another machine using address a. Otherwise
 // it returns nil.
-func has(b []byte, own []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
+func conflictingMAC(b []byte, own []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
 	if len(b) < arpLength || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 ||
 		!bytes.Equal(b[14:18], a.AsSlice()) ||
 		slices.ContainsFunc(own, func(o net.HardwareAddr) bool { return bytes.Equal(b[8:14], o) }) {
@@ -122,7 +122,7 @@ func has(b []byte, own []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
 	return net.HardwareAddr(bytes.Clone(b[8:14]))
 }
 
-func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr, wait time.Duration) (string,
+func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr, wait time.Duration) (string,
 	error) {
 	protocol := htons(unix.ETH_P_ARP)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(protocol))
@@ -138,7 +138,7 @@ func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a n
 	// Probe twice, in case one packet is lost.
 	b := make([]byte, 1<<11)
 	for range 2 {
-		if err := unix.Sendto(fd, asking(link.Attrs().HardwareAddr, a), 0, &to); err != nil {
+		if err := unix.Sendto(fd, arpProbe(link.Attrs().HardwareAddr, a), 0, &to); err != nil {
 			return "", fmt.Errorf("sending an ARP probe on %s: %w", link.Attrs().Name, err)
 		}
 		for end := time.Now().Add(wait / 2); ; {
@@ -165,7 +165,7 @@ func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a n
 			if err != nil {
 				return "", err
 			}
-			if other := has(b[:length], own, a); other != nil {
+			if other := conflictingMAC(b[:length], own, a); other != nil {
 				return other.String(), nil
 			}
 		}

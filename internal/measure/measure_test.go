@@ -31,7 +31,7 @@ func TestSync(t *testing.T) {
 	for i := range took {
 		took[i] = time.Duration(len(took) - i)
 	}
-	if got := distribute(Syncs{}, took); got != (Syncs{Count: 200, P50: 100, P99: 198, Most: 200}) {
+	if got := withPercentiles(Syncs{}, took); got != (Syncs{Count: 200, P50: 100, P99: 198, Most: 200}) {
 		t.Errorf("percentiles of 1 to 200: %+v", got)
 	}
 }
@@ -151,12 +151,12 @@ func TestPaths(t *testing.T) {
 func TestConflict(t *testing.T) {
 	own, other := net.HardwareAddr{2, 0, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 2}
 	a := netip.MustParseAddr("192.0.2.7")
-	if got := hex.EncodeToString(asking(own, a)); got != "0001"+"0800"+"06"+"04"+"0001"+"020000000001"+"00000000"+
+	if got := hex.EncodeToString(arpProbe(own, a)); got != "0001"+"0800"+"06"+"04"+"0001"+"020000000001"+"00000000"+
 		"000000000000"+"c0000207" {
 		t.Errorf("got ARP probe %s", got)
 	}
 	said := func(change func(b []byte)) []byte {
-		b := asking(other, a)
+		b := arpProbe(other, a)
 		b[7] = arpReply
 		copy(b[14:], a.AsSlice())
 		if change != nil {
@@ -177,7 +177,7 @@ func TestConflict(t *testing.T) {
 		"short":                   {said(nil)[:27], nil},
 		"nothing":                 {nil, nil},
 	} {
-		if got := has(each.b, []net.HardwareAddr{{2, 0, 0, 0, 0, 9}, own}, a); got.String() != each.want.String() {
+		if got := conflictingMAC(each.b, []net.HardwareAddr{{2, 0, 0, 0, 0, 9}, own}, a); got.String() != each.want.String() {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // runInNamespace calls do in the network namespace that the open file refers to. Sockets that do creates stay in that
 // namespace, whichever goroutine uses them later.
-func within(namespace *os.File, do func() error) error {
+func runInNamespace(namespace *os.File, do func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		// The thread is never unlocked, so it exits with this goroutine and no other code runs in the namespace by
@@ -19,7 +19,7 @@ func within(namespace *os.File, do func() error) error {
 		if unix.Gettid() == unix.Getpid() {
 			// The main thread never exits, and /proc/self/net shows its namespace. Keep it locked, which forces the
 			// recursive call onto another thread.
-			done <- within(namespace, do)
+			done <- runInNamespace(namespace, do)
 			runtime.UnlockOSThread()
 			return
 		}

@@ -48,7 +48,7 @@ func Paths(ctx context.Context, to []netip.Addr) []Path {
 	for i, a := range to {
 		all.Go(func() {
 			list[i] = Path{To: a}
-			limited, cancel := context.WithTimeout(ctx, pathTime)
+			limited, cancel := context.WithTimeout(ctx, pathTimeout)
 			defer cancel()
 			if err := list[i].measure(limited); err != nil {
 				list[i].Why = err.Error()
@@ -64,22 +64,22 @@ const (
 	// tries is the number of attempts per packet size, since packets may be lost.
 	tries = 3
 	// smallPacket is a total packet size, in bytes, that fits every path.
-	small = 96
+	smallPacket = 96
 	// firstReplyTimeout is how long to wait for the first reply.
-	patience = 700 * time.Millisecond
+	firstReplyTimeout = 700 * time.Millisecond
 	// minReplyTimeout is the minimum wait for later replies.
-	leastPatience = 100 * time.Millisecond
+	minReplyTimeout = 100 * time.Millisecond
 	// pathTimeout limits the whole measurement of one path.
-	pathTime = 25 * time.Second
+	pathTimeout = 25 * time.Second
 )
 
 // commonMTUs lists typical path MTUs in ascending order: the IPv4 and IPv6 minimums, Ethernet with various tunnels or
 // PPPoE, plain Ethernet, and jumbo frames.
-var lengths = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472, 1476,
+var commonMTUs = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472, 1476,
 	1480, 1492, 1500, 8900, 8950, 9000}
 
 func (p *Path) measure(ctx context.Context) error {
-	mtu, err := leaves(p.To)
+	mtu, err := routeMTU(p.To)
 	if err != nil {
 		return fmt.Errorf("looking up the route to %s: %w", p.To, err)
 	}
@@ -92,16 +92,16 @@ func (p *Path) measure(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	e := echo{c: c, to: p.To, id: uint16(os.Getpid())}
-	if p.Took, p.Answers, err = e.try(ctx, small, patience); err != nil || !p.Answers {
+	if p.Took, p.Answers, err = e.try(ctx, smallPacket, firstReplyTimeout); err != nil || !p.Answers {
 		return err
 	}
-	wait := max(leastPatience, 5*p.Took)
+	wait := max(minReplyTimeout, 5*p.Took)
 	if _, whole, err := e.try(ctx, mtu, wait); err != nil || whole {
 		p.Carries = mtu
 		return err
 	}
 	// Binary-search for the smallest size that gets no reply.
-	shorter := slices.DeleteFunc(slices.Clone(lengths), func(n int) bool { return n >= mtu })
+	shorter := slices.DeleteFunc(slices.Clone(commonMTUs), func(n int) bool { return n >= mtu })
 	var failed error
 	n := sort.Search(len(shorter), func(i int) bool {
 		_, arrives, err := e.try(ctx, shorter[i], wait)
@@ -112,14 +112,14 @@ func (p *Path) measure(ctx context.Context) error {
 		p.Carries = shorter[n-1]
 	}
 	if failed == nil {
-		p.Told, failed = told(ctx, p.To, mtu, wait)
+		p.Told, failed = pmtuDiscoveryWorks(ctx, p.To, mtu, wait)
 	}
 	return failed
 }
 
 // pmtuDiscoveryWorks reports whether the network answers an oversized packet with an ICMP error and the kernel lowers
 // the path MTU in response.
-func told(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool, error) {
+func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool, error) {
 	const discard, header = "9", 48 // discard port (RFC 863); size of the IPv6 and UDP headers
 	c, err := (&net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
 		var err error
@@ -166,7 +166,7 @@ func setDiscovery(fd int, to netip.Addr, how int) error {
 }
 
 // routeMTU returns the MTU of the route or interface that leads to an address.
-func leaves(to netip.Addr) (int, error) {
+func routeMTU(to netip.Addr) (int, error) {
 	routes, err := netlink.RouteGet(to.AsSlice())
 	if err != nil {
 		return 0, err
@@ -253,14 +253,14 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 		case err != nil:
 			return 0, false, err
 		}
-		if a, ok := from.(*net.IPAddr); ok && e.answers(a.IP, in[:n]) {
+		if a, ok := from.(*net.IPAddr); ok && e.isReply(a.IP, in[:n]) {
 			return time.Since(start), true, nil
 		}
 	}
 }
 
 // isReply reports whether a received message is the reply to the last request.
-func (e *echo) answers(from net.IP, b []byte) bool {
+func (e *echo) isReply(from net.IP, b []byte) bool {
 	reply := byte(ipv4.ICMPTypeEchoReply)
 	if e.to.Is6() {
 		reply = byte(ipv6.ICMPTypeEchoReply)

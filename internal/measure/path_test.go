@@ -11,11 +11,11 @@ import (
 )
 
 // pathTargetEnv is set in the subprocess that this test starts in a private network namespace.
-const inNamespace = "MEASURE_PATH_TO"
+const pathTargetEnv = "MEASURE_PATH_TO"
 
 // A router connects two networks, the second with a smaller MTU. Its ICMP errors first arrive and are then dropped.
 func TestPathsThroughARouter(t *testing.T) {
-	if to := os.Getenv(inNamespace); to != "" {
+	if to := os.Getenv(pathTargetEnv); to != "" {
 		if err := json.NewEncoder(os.Stdout).Encode(Paths(t.Context(), []netip.Addr{netip.MustParseAddr(to),
 			netip.MustParseAddr("192.0.2.129")})); err != nil {
 			t.Fatal(err)
@@ -50,7 +50,7 @@ func TestPathsThroughARouter(t *testing.T) {
 	inside := func(n, program string, args ...string) []byte {
 		t.Helper()
 		c := exec.Command("ip", append([]string{"netns", "exec", name(n), program}, args...)...)
-		c.Env = append(os.Environ(), inNamespace+"=192.0.2.66")
+		c.Env = append(os.Environ(), pathTargetEnv+"=192.0.2.66")
 		out, err := c.Output()
 		if err != nil {
 			t.Fatalf("%s: %v: %s", program, err, out)

@@ -44,7 +44,7 @@ type Reached struct {
 
 // attemptTimeouts holds the timeout of each attempt. Each attempt uses a new socket, so that they do not all go to the
 // same dead Service endpoint.
-var waits = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
+var attemptTimeouts = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
 
 // Reach probes targets concurrently from the network namespace at the given path. A TCP target that refuses the
 // connection (RST) counts as reached.
@@ -65,7 +65,7 @@ func Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, 
 
 func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) {
 	r := Reached{Target: t}
-	for _, wait := range waits {
+	for _, wait := range attemptTimeouts {
 		err := t.try(ctx, namespace, wait)
 		met, ok := errors.AsType[*obstacleError](err)
 		switch {
@@ -79,7 +79,7 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		r.Obstacle, r.Why = met.obstacle, met.why
 	}
 	// Try TCP too, to detect a filter that blocks only UDP.
-	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, waits[0]) == nil {
+	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
 		r.Why += "; the server is reachable over TCP, so UDP is blocked"
 	}
 	return r, ctx.Err()
@@ -96,7 +96,7 @@ func (e *obstacleError) Error() string { return e.why }
 // try makes one attempt.
 func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration) error {
 	var fd int
-	if err := within(namespace, func() (err error) {
+	if err := runInNamespace(namespace, func() (err error) {
 		fd, err = t.connect()
 		return err
 	}); err != nil {
@@ -112,7 +112,7 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 	if t.Name != "" {
 		return t.obstacle(s, lookUp(s, t.Name, t.IPv6))
 	}
-	return t.obstacle(s, connected(s))
+	return t.obstacle(s, waitConnected(s))
 }
 
 // connect starts connecting a new socket, in the calling thread's network namespace.
@@ -144,7 +144,7 @@ func (t Target) connect() (int, error) {
 }
 
 // waitConnected waits until a TCP socket is connected.
-func connected(s *os.File) error {
+func waitConnected(s *os.File) error {
 	raw, err := s.SyscallConn()
 	if err != nil {
 		return err

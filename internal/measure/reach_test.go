@@ -17,7 +17,7 @@ import (
 )
 
 // privateNamespace returns a new network namespace that has only a loopback interface.
-func ownNamespace(t *testing.T) *os.File {
+func privateNamespace(t *testing.T) *os.File {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("creating a network namespace requires root")
@@ -29,7 +29,7 @@ func ownNamespace(t *testing.T) *os.File {
 	defer func() { _ = here.Close() }()
 	var own *os.File
 	// The thread exits afterwards, and the open file keeps the namespace alive.
-	if err := within(here, func() (err error) {
+	if err := runInNamespace(here, func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
 		}
@@ -98,10 +98,10 @@ func dnsServer(c net.PacketConn, knows string, address dnsmessage.ResourceBody) 
 }
 
 func TestReach(t *testing.T) {
-	own := ownNamespace(t)
+	own := privateNamespace(t)
 	var tcp, tcp6 net.Listener
 	var known, known6, by6, unknown, silent net.PacketConn
-	if err := within(own, func() (err error) {
+	if err := runInNamespace(own, func() (err error) {
 		if tcp, err = net.Listen("tcp4", "127.0.0.1:0"); err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func threadsIn(t *testing.T, namespace *os.File) (list []string) {
 }
 
 func TestReachEnds(t *testing.T) {
-	own := ownNamespace(t)
+	own := privateNamespace(t)
 	path := fmt.Sprintf("/proc/self/fd/%d", own.Fd())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -52,7 +52,7 @@ func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 		return Syncs{}, fmt.Errorf("checking the file system of %s: %w", dir, err)
 	}
 	s := Syncs{Dir: dir, Size: on.Blocks * uint64(on.Bsize)}
-	f, err := unnamed(dir)
+	f, err := createUnlinked(dir)
 	if err != nil {
 		return s, err
 	}
@@ -75,11 +75,11 @@ func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 		}
 		took = append(took, time.Since(start))
 	}
-	return distribute(s, took), nil
+	return withPercentiles(s, took), nil
 }
 
 // createUnlinked creates a file in dir that has no directory entry.
-func unnamed(dir string) (*os.File, error) {
+func createUnlinked(dir string) (*os.File, error) {
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
 	if err == nil {
 		return os.NewFile(uintptr(fd), dir), nil
@@ -91,7 +91,7 @@ func unnamed(dir string) (*os.File, error) {
 	return f, os.Remove(f.Name())
 }
 
-func distribute(s Syncs, took []time.Duration) Syncs {
+func withPercentiles(s Syncs, took []time.Duration) Syncs {
 	if s.Count = len(took); s.Count == 0 {
 		return s
 	}

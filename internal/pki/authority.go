@@ -13,7 +13,7 @@ import (
 
 // backdate is how far NotBefore is set in the past, to tolerate clock skew between hosts. kubeadm uses the CA's
 // NotBefore instead.
-const early = 5 * time.Minute
+const backdate = 5 * time.Minute
 
 // leafUsage is the key usage of leaf certificates. kubeadm uses the same for RSA and ECDSA (NewSignedCert in
 // cmd/kubeadm/app/util/pkiutil, v1.37.1).
@@ -46,7 +46,7 @@ func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: commonName},
 		DNSNames:              []string{commonName},
-		NotBefore:             now.Add(-early).UTC(),
+		NotBefore:             now.Add(-backdate).UTC(),
 		NotAfter:              now.Add(validity).UTC(),
 		KeyUsage:              leafUsage | x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,

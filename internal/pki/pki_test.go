@@ -83,7 +83,7 @@ func TestCA(t *testing.T) {
 		c.KeyUsage != x509.KeyUsageKeyEncipherment|x509.KeyUsageDigitalSignature|x509.KeyUsageCertSign,
 		len(c.ExtKeyUsage) > 0:
 		t.Errorf("unexpected key usages: %v %v", c.KeyUsage, c.ExtKeyUsage)
-	case !c.NotBefore.Equal(now.Add(-early)), !c.NotAfter.Equal(now.Add(10 * year)):
+	case !c.NotBefore.Equal(now.Add(-backdate)), !c.NotAfter.Equal(now.Add(10 * year)):
 		t.Errorf("it is valid from %v to %v", c.NotBefore, c.NotAfter)
 	}
 	if block, _ := pem.Decode(ca.Key); block.Type != "EC PRIVATE KEY" {
@@ -179,7 +179,7 @@ func TestSign(t *testing.T) {
 			!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}),
 			c.IsCA:
 			t.Errorf("unexpected key usages: %v %v", c.KeyUsage, c.ExtKeyUsage)
-		case !c.NotBefore.Equal(now.Add(-early)), !c.NotAfter.Equal(now.Add(year)):
+		case !c.NotBefore.Equal(now.Add(-backdate)), !c.NotAfter.Equal(now.Add(year)):
 			t.Errorf("it is valid from %v to %v", c.NotBefore, c.NotAfter)
 		case c.SerialNumber.BitLen() < 64, c.SerialNumber.BitLen() > 128:
 			t.Errorf("unexpected serial number %v", c.SerialNumber)

@@ -77,24 +77,24 @@ func (r Request) differs(c *x509.Certificate) string {
 	}
 	var why []string
 	lacks, more := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
-	why = say(why, "it lacks the group ", lacks)
-	why = say(why, "it has the extra group ", more)
-	says := slices.Clone(c.DNSNames)
+	why = appendReason(why, "it lacks the group ", lacks)
+	why = appendReason(why, "it has the extra group ", more)
+	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		if a, ok := netip.AddrFromSlice(ip); ok {
-			says = append(says, a.Unmap().String())
+			names = append(names, a.Unmap().String())
 		}
 	}
 	wanted := r.dnsNames()
 	for _, a := range r.addresses() {
 		wanted = append(wanted, a.String())
 	}
-	lacks, more = compare(sortedSet(says), sortedSet(wanted))
-	why = say(why, "it lacks the name ", lacks)
-	why = say(why, "it has the extra name ", more)
+	lacks, more = compare(sortedSet(names), sortedSet(wanted))
+	why = appendReason(why, "it lacks the name ", lacks)
+	why = appendReason(why, "it has the extra name ", more)
 	lacks, more = compare(usageNames(c.ExtKeyUsage), usageNames(r.usages()))
-	why = say(why, "it is not valid for ", lacks)
-	why = say(why, "it is also valid for ", more)
+	why = appendReason(why, "it is not valid for ", lacks)
+	why = appendReason(why, "it is also valid for ", more)
 	return strings.Join(why, ", and ")
 }
 
@@ -107,7 +107,7 @@ func compare(got, wanted []string) (lacks, more []string) {
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-func say(why []string, what string, list []string) []string {
+func appendReason(why []string, what string, list []string) []string {
 	if len(list) == 0 {
 		return why
 	}

@@ -74,7 +74,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 		Subject:               pkix.Name{CommonName: r.CommonName, Organization: r.Organizations},
 		DNSNames:              r.dnsNames(),
 		IPAddresses:           addresses(r.addresses()),
-		NotBefore:             now.Add(-early).UTC(),
+		NotBefore:             now.Add(-backdate).UTC(),
 		NotAfter:              now.Add(r.Validity).UTC(),
 		KeyUsage:              leafUsage,
 		ExtKeyUsage:           r.usages(),

@@ -50,12 +50,12 @@ func Check(steps []Step, groups []Group) error {
 			resources[s.Host][r.ID()] = true
 		}
 	}
-	return circle(steps)
+	return checkCycles(steps)
 }
 
 // checkCycles returns an error if steps wait for each other. It simulates a run instead of searching the graph, because
 // a condition may be satisfied by some of its steps even though another of them is part of a cycle.
-func circle(steps []Step) error {
+func checkCycles(steps []Step) error {
 	type waiting struct {
 		step   int
 		needed int // number of steps that must still finish
@@ -93,11 +93,11 @@ func circle(steps []Step) error {
 	if len(done) == len(steps) {
 		return nil
 	}
-	return fmt.Errorf("dependency cycle: %s", strings.Join(circleOf(steps, done), " waits for "))
+	return fmt.Errorf("dependency cycle: %s", strings.Join(findCycle(steps, done), " waits for "))
 }
 
 // findCycle returns a chain of unfinished steps in which each waits for the next. The last name repeats an earlier one.
-func circleOf(steps []Step, done map[StepID]bool) []string {
+func findCycle(steps []Step, done map[StepID]bool) []string {
 	byID := map[StepID]Step{}
 	for _, s := range steps {
 		byID[s.StepID] = s

@@ -20,10 +20,10 @@ func (t *textWriter) overview(p *Plan) {
 	rows := byStep(p)
 	var names, hosts int // column widths
 	for _, r := range rows {
-		names, hosts = max(names, utf8.RuneCountInString(r.name)), max(hosts, utf8.RuneCountInString(r.on(p)))
+		names, hosts = max(names, utf8.RuneCountInString(r.name)), max(hosts, utf8.RuneCountInString(r.hostsText(p)))
 	}
 	for _, r := range rows {
-		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.on(p), r.does())
+		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.hostsText(p), r.changesText())
 	}
 }
 
@@ -44,7 +44,7 @@ func (t *textWriter) warnings(p *Plan, all bool) {
 			t.printf(d.color, "  %d more; %s\n", more, where)
 			break
 		}
-		who := some(d.hosts)
+		who := listNames(d.hosts)
 		if who != "" {
 			who += ": "
 		}
@@ -95,7 +95,7 @@ func byStep(p *Plan) []*stepRow {
 }
 
 // hostsText returns the row's hosts, or their number if there are many.
-func (r *stepRow) on(p *Plan) string {
+func (r *stepRow) hostsText(p *Plan) string {
 	switch {
 	case len(r.hosts) > 1 && len(r.hosts) == len(p.Hosts):
 		return fmt.Sprintf("all %d hosts", len(r.hosts))
@@ -105,7 +105,7 @@ func (r *stepRow) on(p *Plan) string {
 	return strings.Join(r.hosts, ", ")
 }
 
-func (r *stepRow) does() string {
+func (r *stepRow) changesText() string {
 	var all []string
 	for _, n := range []struct {
 		n    int
@@ -127,7 +127,7 @@ type danger struct {
 
 // describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the
 // static Pod instead of its manifest file.
-func does(id resource.ID, c resource.Change) string {
+func describeDisruption(id resource.ID, c resource.Change) string {
 	what := id.String()
 	switch id.Kind {
 	case "file": // the only disruptive files are static Pod manifests
@@ -163,7 +163,7 @@ func does(id resource.ID, c resource.Change) string {
 
 // warningColor returns the color for a disruptive change or a removal: red if data is lost or Pods are evicted, yellow
 // if something running stops, and none if only Kubewright used the resource.
-func alarm(id resource.ID, a Action) string {
+func warningColor(id resource.ID, a Action) string {
 	switch {
 	case id.Kind == "drain" || id.Kind == "host":
 		return red
@@ -203,7 +203,7 @@ func dangers(p *Plan) []*danger {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		for _, r := range s.Changes {
-			color := alarm(r.Resource, r.Action)
+			color := warningColor(r.Resource, r.Action)
 			switch {
 			case r.Resource.Kind == "host":
 				add(color, s.Host, "all cluster data on the host is deleted")
@@ -228,7 +228,7 @@ func dangers(p *Plan) []*danger {
 				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
 					at = fmt.Sprintf(", %s of the %s at a time", plural(g.AtOnce, "host"), g.Name)
 				}
-				add(color, host, does(r.Resource, c)+at)
+				add(color, host, describeDisruption(r.Resource, c)+at)
 			}
 		}
 	}

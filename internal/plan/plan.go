@@ -362,7 +362,7 @@ func (p *Plan) Overridden() []Finding {
 func (p *Plan) BlockedHosts() map[string]string {
 	m := map[string]string{}
 	for _, q := range p.Problems {
-		if _, there := m[q.Host]; q.Blocks && !there {
+		if _, exists := m[q.Host]; q.Blocks && !exists {
 			m[q.Host] = q.Message
 		}
 	}

@@ -62,7 +62,7 @@ func present(values ...string) resource.Observed {
 // them.
 func runs() resource.Observed { return present("active", "active", "enabled", "enabled") }
 
-func asItShallBe() plan.Observation {
+func upToDate() plan.Observation {
 	return plan.Observation{Resources: map[string]resource.Observed{"unit a.service": runs()}}
 }
 
@@ -129,15 +129,15 @@ var refused = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them bac
 
 // worlds returns the test scenarios. Each has a golden file of the same name.
 func worlds() map[string]world {
-	drifted := with(asItShallBe(), "file /etc/a.conf", edited())
+	drifted := with(upToDate(), "file /etc/a.conf", edited())
 	drifted.Removals = []resource.ID{{Kind: "file", Name: "/etc/old"}, {Kind: "unit", Name: "old.service"}}
-	odd := with(asItShallBe(), "file /etc/a.conf", resource.Observed{State: resource.Unknown,
+	odd := with(upToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown,
 		Reason: "input/output error"})
-	blocked := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Present,
+	blocked := with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Present,
 		Blocked: "it is 0 and cannot be set to 1: mounted read-only"})
-	noted := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent,
+	noted := with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Absent,
 		Note: "this kernel has no a.b; it is only faster"})
-	unhealthy := asItShallBe()
+	unhealthy := upToDate()
 	unhealthy.Unhealthy = map[string]string{"unit-active a.service": "a.service is activating: cannot bind"}
 	pending := runs()
 	pending.Pending = []resource.ID{config.ID()}
@@ -145,9 +145,9 @@ func worlds() map[string]world {
 		resource.DigestOf([]byte("old "+secret)))
 	return map[string]world{
 		"install": {observed: map[string]plan.Observation{"m1": bare(), "m2": bare(), "m3": bare()}},
-		"drift":   {observed: map[string]plan.Observation{"m1": asItShallBe(), "m2": drifted, "m3": asItShallBe()}},
-		"nothing": {observed: map[string]plan.Observation{"m1": asItShallBe(), "m2": asItShallBe(),
-			"m3": asItShallBe()}},
+		"drift":   {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()}},
+		"nothing": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": upToDate(),
+			"m3": upToDate()}},
 		"trouble": {observed: map[string]plan.Observation{"m1": odd, "m2": blocked},
 			missing: map[string]string{"m3": "m3: connecting: no route to host"},
 			problems: []plan.Finding{
@@ -155,14 +155,14 @@ func worlds() map[string]world {
 				{Host: "m2", Message: "its clock is off", Remedy: "Set it", Blocks: true},
 				{Message: "m9 is left as it is", Remedy: "Reset it"}, {Host: "m1", Message: "it is a container"},
 			}},
-		"refused": {observed: map[string]plan.Observation{"m1": asItShallBe(), "m2": drifted, "m3": asItShallBe()},
+		"refused": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
 			problems: []plan.Finding{refused}},
-		"overridden": {observed: map[string]plan.Observation{"m1": asItShallBe(), "m2": drifted, "m3": asItShallBe()},
+		"overridden": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
 			problems: []plan.Finding{refused.Override()}},
 		"unwell": {observed: map[string]plan.Observation{"m1": unhealthy, "m2": noted,
-			"m3": with(asItShallBe(), "unit a.service", pending)}},
-		"secret": {observed: map[string]plan.Observation{"m1": with(asItShallBe(), "file /etc/token", otherToken),
-			"m2": asItShallBe(), "m3": asItShallBe()}},
+			"m3": with(upToDate(), "unit a.service", pending)}},
+		"secret": {observed: map[string]plan.Observation{"m1": with(upToDate(), "file /etc/token", otherToken),
+			"m2": upToDate(), "m3": upToDate()}},
 	}
 }
 
@@ -391,7 +391,7 @@ func TestCounts(t *testing.T) {
 }
 
 // changesTo returns the planned changes of a resource as text.
-func of(p *plan.Plan, step plan.StepID, r resource.ID) (what []string) {
+func changesTo(p *plan.Plan, step plan.StepID, r resource.ID) (what []string) {
 	for _, s := range p.Steps {
 		for _, c := range s.Changes {
 			if s.StepID == step && c.Resource == r {
@@ -407,25 +407,25 @@ func of(p *plan.Plan, step plan.StepID, r resource.ID) (what []string) {
 func TestTriggers(t *testing.T) {
 	pending := runs()
 	pending.Pending = []resource.ID{token.ID()}
-	both := with(with(asItShallBe(), "file /etc/a.conf", edited()), "unit a.service", pending)
+	both := with(with(upToDate(), "file /etc/a.conf", edited()), "unit a.service", pending)
 	for _, c := range []struct {
 		name     string
 		observed plan.Observation
 		want     string
 	}{
-		{"nothing changes", asItShallBe(), ""},
-		{"a file changes", with(asItShallBe(), "file /etc/a.conf", edited()), "restart (because /etc/a.conf changes)"},
-		{"a file changed before", with(asItShallBe(), "unit a.service", pending),
+		{"nothing changes", upToDate(), ""},
+		{"a file changes", with(upToDate(), "file /etc/a.conf", edited()), "restart (because /etc/a.conf changes)"},
+		{"a file changed before", with(upToDate(), "unit a.service", pending),
 			"restart (because /etc/token changed and it was not restarted since)"},
 		{"both", both,
 			"restart (because /etc/a.conf changes, and because /etc/token changed and it was not restarted since)"},
-		{"the file is blocked", with(asItShallBe(), "file /etc/a.conf",
+		{"the file is blocked", with(upToDate(), "file /etc/a.conf",
 			resource.Observed{Blocked: "it is a directory"}), ""},
-		{"the file is unknown", with(asItShallBe(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
+		{"the file is unknown", with(upToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
 			""},
 	} {
 		p := world{observed: map[string]plan.Observation{"m1": c.observed}}.plan(t)
-		if got := strings.Join(of(p, id("m1", "service"), unit.ID()), "; "); got != c.want {
+		if got := strings.Join(changesTo(p, id("m1", "service"), unit.ID()), "; "); got != c.want {
 			t.Errorf("%s: the unit's changes = %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -440,11 +440,11 @@ func TestTriggerThatMeansNothing(t *testing.T) {
 	s := steps()[:2]
 	s[1].Resources = []resource.Resource{config, quiet{unit}}
 	p, err := plan.Make(plan.Input{Steps: s, Groups: members, Hosts: []string{"m1"},
-		Found: compared(s, map[string]plan.Observation{"m1": with(asItShallBe(), "file /etc/a.conf", edited())})})
+		Found: compared(s, map[string]plan.Observation{"m1": with(upToDate(), "file /etc/a.conf", edited())})})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := of(p, id("m1", "service"), unit.ID()); got != nil {
+	if got := changesTo(p, id("m1", "service"), unit.ID()); got != nil {
 		t.Errorf("an ignored trigger is planned as %q", got)
 	}
 }
@@ -483,7 +483,7 @@ func TestDigest(t *testing.T) {
 			w.observed["m1"] = o
 		},
 		"a note": func(w *world) {
-			w.observed["m1"] = with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent, Note: "no"})
+			w.observed["m1"] = with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Absent, Note: "no"})
 		},
 	} {
 		if got := digest(change); got != same {
@@ -496,7 +496,7 @@ func TestDigest(t *testing.T) {
 			o.Text = "1\n2\nthree\n"
 			w.observed["m2"] = with(w.observed["m2"], "file /etc/a.conf", o)
 		},
-		"another host":   func(w *world) { w.observed["m1"] = with(asItShallBe(), "file /etc/a.conf", edited()) },
+		"another host":   func(w *world) { w.observed["m1"] = with(upToDate(), "file /etc/a.conf", edited()) },
 		"less to remove": func(w *world) { o := w.observed["m2"]; o.Removals = o.Removals[:1]; w.observed["m2"] = o },
 	} {
 		if got := digest(change); got == same {
@@ -551,8 +551,8 @@ func TestOverride(t *testing.T) {
 		t.Errorf("%+v becomes %+v", refused, got)
 	}
 	of := func(problems ...plan.Finding) *plan.Plan {
-		return world{observed: map[string]plan.Observation{"m1": asItShallBe(), "m2": asItShallBe(),
-			"m3": asItShallBe()}, problems: problems}.plan(t)
+		return world{observed: map[string]plan.Observation{"m1": upToDate(), "m2": upToDate(),
+			"m3": upToDate()}, problems: problems}.plan(t)
 	}
 	if p := of(careful, refused); !p.Blocked() || len(p.Overridden()) > 0 || p.BlockedHosts()[""] == "" {
 		t.Errorf("%+v", p.Problems)
@@ -634,7 +634,7 @@ func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
 }
 
 func TestWarningOfResource(t *testing.T) {
-	seen := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent,
+	seen := with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Absent,
 		Warning: "mind it", Remedy: "Do"})
 	p := world{observed: map[string]plan.Observation{"m2": seen}}.plan(t)
 	var text strings.Builder

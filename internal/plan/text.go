@@ -116,7 +116,7 @@ func (t *textWriter) problems(p *Plan) {
 		if q.Blocks {
 			color, word = red, "Problem"
 		}
-		who := some(hosts[q])
+		who := listNames(hosts[q])
 		if who != "" {
 			who += ": "
 		}
@@ -125,7 +125,7 @@ func (t *textWriter) problems(p *Plan) {
 }
 
 // listNames joins up to five names and counts the rest.
-func some(names []string) string {
+func listNames(names []string) string {
 	const many = 5
 	if len(names) > many {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:many], ", "), len(names)-many)
@@ -159,7 +159,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 	for i, r := range s.Unknown {
 		// When the API server is unreachable, all of its objects are unknown for the same reason.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
-			t.printf(red, "    ? %s unknown; --full shows all\n", verb(more, "more resource is", "more resources are"))
+			t.printf(red, "    ? %s unknown; --full shows all\n", countNoun(more, "more resource is", "more resources are"))
 			break
 		}
 		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
@@ -198,7 +198,7 @@ func (t *textWriter) change(r ResourceChange) {
 		if r.Action != Create || c.What != "present" && len(c.Lines) == 0 || c.Why != "" {
 			color := ""
 			if c.Disturbs {
-				color = alarm(r.Resource, r.Action)
+				color = warningColor(r.Resource, r.Action)
 			}
 			t.printf(color, "        %s\n", c)
 		}
@@ -248,27 +248,27 @@ func (t *textWriter) notes(p *Plan) {
 	}
 	t.printf("", "\n%s skipped:\n", plural(len(order), "host setting"))
 	for _, n := range order {
-		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, some(hosts[n]))
+		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, listNames(hosts[n]))
 	}
 }
 
 func (t *textWriter) summary(p *Plan) {
 	n := p.Counts()
 	if p.Empty() {
-		said := ", everything matches the cluster file"
+		suffix := ", everything matches the cluster file"
 		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
-			said = "" // a warning was printed, so only these hosts are known to match
+			suffix = "" // a warning was printed, so only these hosts are known to match
 		}
-		t.printf(green, "%s: nothing to do%s.\n", plural(len(p.Hosts), "host"), said)
+		t.printf(green, "%s: nothing to do%s.\n", plural(len(p.Hosts), "host"), suffix)
 		return
 	}
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
 		plural(n.Hosts, "host"))
 	if n.Disturb > 0 {
-		t.printf(yellow, " %s a running service.", verb(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
+		t.printf(yellow, " %s a running service.", countNoun(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
 	}
 	if n.Unhealthy > 0 {
-		t.printf(yellow, " %s up to date but unhealthy.", verb(n.Unhealthy, "step is", "steps are"))
+		t.printf(yellow, " %s up to date but unhealthy.", countNoun(n.Unhealthy, "step is", "steps are"))
 	}
 	if n.Unknown > 0 {
 		t.printf(red, " %d could not be observed.", n.Unknown)
@@ -277,14 +277,14 @@ func (t *textWriter) summary(p *Plan) {
 		t.printf(red, " %d cannot be applied.", n.Blocked)
 	}
 	if len(p.Missing) > 0 {
-		t.printf(red, " %s unreachable.", verb(len(p.Missing), "host is", "hosts are"))
+		t.printf(red, " %s unreachable.", countNoun(len(p.Missing), "host is", "hosts are"))
 	}
 	t.printf("", "\n")
 }
 
-func plural(n int, noun string) string { return verb(n, noun, noun+"s") }
+func plural(n int, noun string) string { return countNoun(n, noun, noun+"s") }
 
-func verb(n int, one, many string) string {
+func countNoun(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}

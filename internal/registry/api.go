@@ -18,15 +18,15 @@ import (
 const (
 	versionHeader = "Docker-Distribution-Api-Version"
 	// Name syntax from the OCI distribution specification.
-	partForm   = `[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*`
-	digestForm = `sha256:[a-f0-9]+`
-	maxTag     = 128
+	partPattern   = `[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*`
+	digestPattern = `sha256:[a-f0-9]+`
+	maxTag        = 128
 )
 
 // route matches an API path. It captures the repository and one of: a manifest reference, a blob digest, an upload or
 // the tag list.
-var route = regexp.MustCompile(`^/v2/(` + partForm + `(?:/` + partForm + `)*)/(?:manifests/(\w[\w.-]*|` + digestForm +
-	`)|blobs/(` + digestForm + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
+var route = regexp.MustCompile(`^/v2/(` + partPattern + `(?:/` + partPattern + `)*)/(?:manifests/(\w[\w.-]*|` + digestPattern +
+	`)|blobs/(` + digestPattern + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
 
 // serveClient serves the OCI distribution API to clients.
 func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
@@ -34,7 +34,7 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	parts := make([]string, route.NumSubexp()+1)
 	copy(parts, route.FindStringSubmatch(r.URL.Path))
 	k, blob, upload, tags := key{parts[1], parts[2]}, parts[3] != "", parts[4] != "", parts[5] != ""
-	user, err := s.authorize(w, r, !reads(r) || upload)
+	user, err := s.authorize(w, r, !isRead(r) || upload)
 	switch {
 	case err != nil:
 		return err
@@ -48,8 +48,8 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 		return s.push(ctx, w, r, k, user)
 	case k.Reference != "" && r.Method == http.MethodDelete:
 		return s.remove(ctx, w, k, user)
-	case !reads(r):
-		return refusal(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
+	case !isRead(r):
+		return apiError(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
 	case k.Reference != "" && k.isTag():
 		return s.pullTag(w, r, k)
 	case k.Reference != "" || blob:
@@ -59,23 +59,23 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	case r.URL.Path == "/v2/":
 		reply(w, struct{}{})
 	default:
-		return refusal(http.StatusNotFound, "NAME_UNKNOWN", "unknown path")
+		return apiError(http.StatusNotFound, "NAME_UNKNOWN", "unknown path")
 	}
 	return nil
 }
 
-func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-func unknown(k key) error {
-	return refusal(http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown: "+k.String())
+func manifestUnknown(k key) error {
+	return apiError(http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown: "+k.String())
 }
 
 // pullTag serves a manifest by tag. It queries the peers on every request, because this host cannot know whether it has
 // missed a newer push.
 func (s *server) pullTag(w http.ResponseWriter, r *http.Request, k key) error {
-	e := s.known(r.Context(), query{Repository: k.Repository, References: []string{k.Reference}})[k]
+	e := s.mergedState(r.Context(), query{Repository: k.Repository, References: []string{k.Reference}})[k]
 	if e.Digest == "" {
-		return unknown(k)
+		return manifestUnknown(k)
 	}
 	r = r.Clone(r.Context())
 	r.URL.Path = manifestPath(k.Repository, e.Digest)
@@ -88,21 +88,21 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	sum := digest.FromBytes(raw).String()
 	switch {
 	case err != nil:
-		return refusal(http.StatusBadRequest, "MANIFEST_INVALID", err.Error())
+		return apiError(http.StatusBadRequest, "MANIFEST_INVALID", err.Error())
 	case len(k.Reference) > maxTag || strings.HasPrefix(k.Reference, pinPrefix):
-		return refusal(http.StatusBadRequest, "TAG_INVALID", "the tag is too long or starts with the reserved prefix "+pinPrefix)
+		return apiError(http.StatusBadRequest, "TAG_INVALID", "the tag is too long or starts with the reserved prefix "+pinPrefix)
 	case !k.isTag() && k.Reference != sum:
-		return refusal(http.StatusBadRequest, "DIGEST_INVALID", "the manifest has the digest "+sum)
+		return apiError(http.StatusBadRequest, "DIGEST_INVALID", "the manifest has the digest "+sum)
 	}
 	if err := s.store(ctx, k.Repository, sum, manifest{r.Header.Get("Content-Type"), raw}); err != nil {
 		return err
 	}
-	known := s.known(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
+	known := s.mergedState(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
 	if err := r.Context().Err(); err != nil {
 		return err // the client may have pushed a newer image since
 	}
 	entries := known.push(k, sum, time.Now())
-	if err := s.take(ctx, entries...); err != nil {
+	if err := s.applyEntries(ctx, entries...); err != nil {
 		return err
 	}
 	s.log.Printf("%s pushed %s (%s)", user, k, sum)
@@ -122,11 +122,11 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 		}
 		children, _ = m.parts()
 	}
-	entries := s.known(ctx, query{Repository: k.Repository}).remove(k, children, time.Now())
+	entries := s.mergedState(ctx, query{Repository: k.Repository}).remove(k, children, time.Now())
 	if len(entries) == 0 {
-		return unknown(k)
+		return manifestUnknown(k)
 	}
-	if err := s.take(ctx, entries...); err != nil {
+	if err := s.applyEntries(ctx, entries...); err != nil {
 		return err
 	}
 	s.log.Printf("%s deleted %s", user, k)
@@ -137,7 +137,7 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 
 // list responds with the tags of a repository, or with all repositories if repository is empty.
 func (s *server) list(w http.ResponseWriter, r *http.Request, repository string) error {
-	known, names := s.known(r.Context(), query{Repository: repository}), []string{}
+	known, names := s.mergedState(r.Context(), query{Repository: repository}), []string{}
 	for _, e := range known {
 		switch {
 		case e.Digest == "":
@@ -158,7 +158,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 	case repository == "":
 		reply(w, map[string]any{"repositories": names})
 	case len(known) == 0:
-		return refusal(http.StatusNotFound, "NAME_UNKNOWN", "unknown repository "+repository)
+		return apiError(http.StatusNotFound, "NAME_UNKNOWN", "unknown repository "+repository)
 	default:
 		reply(w, map[string]any{"name": repository, "tags": names})
 	}

@@ -29,17 +29,17 @@ type backend struct {
 }
 
 // responseError is an unsuccessful HTTP response.
-type refusedError struct {
+type responseError struct {
 	status int
 	body   []byte
 }
 
-func (e refusedError) Error() string {
+func (e responseError) Error() string {
 	return fmt.Sprintf("%s: %s", http.StatusText(e.status), bytes.TrimSpace(e.body))
 }
 
 func notFound(err error) bool {
-	refused, _ := errors.AsType[refusedError](err)
+	refused, _ := errors.AsType[responseError](err)
 	return refused.status == http.StatusNotFound
 }
 
@@ -70,8 +70,8 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode >= http.StatusMultipleChoices {
-		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // on failure, report the status alone
-		return fmt.Errorf("%s: %w", b.host, refusedError{answer.StatusCode, said})
+		errorBody, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // on failure, report the status alone
+		return fmt.Errorf("%s: %w", b.host, responseError{answer.StatusCode, errorBody})
 	}
 	if read == nil {
 		return nil
@@ -82,7 +82,7 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 var errTooLarge = errors.New("the response is too large")
 
 // readResponse returns the body of a response, or an error if it is larger than limit bytes.
-func (b backend) readAnswer(r *http.Response, limit int64) ([]byte, error) {
+func (b backend) readResponse(r *http.Response, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if int64(len(body)) > limit {
 		return nil, fmt.Errorf("%s: %w: the limit is %d MiB", b.host, errTooLarge, limit>>20)
@@ -102,7 +102,7 @@ func (b backend) call(ctx context.Context, path string, question any) (answer li
 	}
 	err = b.do(ctx, http.MethodPost, path, content{"application/json", bytes.NewReader(text)},
 		func(r *http.Response) error {
-			body, err := b.readAnswer(r, maxListing)
+			body, err := b.readResponse(r, maxListing)
 			if err != nil {
 				return err
 			}
@@ -114,7 +114,7 @@ func (b backend) call(ctx context.Context, path string, question any) (answer li
 func (b backend) manifest(ctx context.Context, path string) (m manifest, err error) {
 	err = b.do(ctx, http.MethodGet, path, content{}, func(r *http.Response) (err error) {
 		m.mediaType = r.Header.Get("Content-Type")
-		m.raw, err = b.readAnswer(r, maxManifest)
+		m.raw, err = b.readResponse(r, maxManifest)
 		return err
 	})
 	return m, err
@@ -144,6 +144,6 @@ func (b backend) putBlob(ctx context.Context, repository, digest string, blob io
 const pinPrefix = "_sha256-"
 
 // storagePath returns the API path of the tag that represents k in the storage.
-func (k key) stored() string {
+func (k key) storagePath() string {
 	return manifestPath(k.Repository, strings.Replace(k.Reference, "sha256:", pinPrefix, 1))
 }

@@ -8,7 +8,7 @@ import (
 
 // applyEntries copies the images of entries to this host and records the entries, except where it already has newer
 // ones.
-func (s *server) take(ctx context.Context, entries ...entry) error {
+func (s *server) applyEntries(ctx context.Context, entries ...entry) error {
 	for _, e := range entries {
 		var m manifest
 		var err error
@@ -35,7 +35,7 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 		return nil
 	}
 	if e.Digest != "" {
-		if err := s.local.putManifest(ctx, e.stored(), m); err != nil {
+		if err := s.local.putManifest(ctx, e.storagePath(), m); err != nil {
 			return err
 		}
 		return s.ledger.record(e)
@@ -43,7 +43,7 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 	if err := s.ledger.record(e); err != nil {
 		return err
 	}
-	if err := s.local.do(ctx, http.MethodDelete, e.stored(), content{}, nil); !notFound(err) {
+	if err := s.local.do(ctx, http.MethodDelete, e.storagePath(), content{}, nil); !notFound(err) {
 		return err
 	}
 	return nil

@@ -17,7 +17,7 @@ const (
 	// listTime is how long a peer may take to send its whole ledger.
 	listTime = 30 * time.Second
 	// parallelCopies is the number of concurrent copies from a peer, so that one large image does not delay all others.
-	copiesAtOnce = 4
+	parallelCopies = 4
 )
 
 // follower replicates the entries that this host has missed from one peer.
@@ -28,7 +28,7 @@ type follower struct {
 	caughtUp string
 
 	mu                  sync.Mutex
-	asked               bool
+	compared            bool
 	overdue             []entry
 	unreachable, failed error
 }
@@ -50,11 +50,11 @@ func (f *follower) round(ctx context.Context) {
 	defer cancel()
 	theirs, err := f.peer.call(limited, listPath, query{Unless: f.caughtUp})
 	missing := f.ledger.missing(theirs.Entries...)
-	f.found(missing, err)
+	f.recordComparison(missing, err)
 	if err != nil {
 		return
 	}
-	err = f.takeAll(ctx, missing)
+	err = f.applyAll(ctx, missing)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed = err; err != nil {
@@ -69,16 +69,16 @@ func (f *follower) round(ctx context.Context) {
 
 // applyAll copies the missing entries. It continues after a failure unless the peer is unreachable, in which case every
 // remaining entry would time out.
-func (f *follower) takeAll(ctx context.Context, missing []entry) error {
+func (f *follower) applyAll(ctx context.Context, missing []entry) error {
 	var copies errgroup.Group
 	var gone atomic.Bool
-	copies.SetLimit(copiesAtOnce)
+	copies.SetLimit(parallelCopies)
 	for _, e := range missing {
 		if gone.Load() {
 			break
 		}
 		copies.Go(func() error {
-			err := f.take(ctx, e)
+			err := f.applyEntries(ctx, e)
 			if err != nil && !f.peerServes(ctx) {
 				gone.Store(true)
 			}
@@ -89,21 +89,21 @@ func (f *follower) takeAll(ctx context.Context, missing []entry) error {
 }
 
 func (f *follower) peerServes(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	return f.peer.do(ctx, http.MethodGet, "/v2/", content{}, nil) == nil
 }
 
 // recordComparison records the result of a comparison with the peer. An entry does not count as overdue while its push
 // may still be replicating.
-func (f *follower) found(missing []entry, unreachable error) {
+func (f *follower) recordComparison(missing []entry, unreachable error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if unreachable != nil && f.unreachable == nil {
 		f.log.Printf("cannot reach %v", unreachable)
 	}
-	steady := f.asked && f.unreachable == nil && f.failed == nil
-	f.asked, f.unreachable, f.overdue = true, unreachable, nil
+	steady := f.compared && f.unreachable == nil && f.failed == nil
+	f.compared, f.unreachable, f.overdue = true, unreachable, nil
 	for _, e := range missing {
 		if !steady || time.Since(time.Unix(0, e.Time)) > shareTime {
 			f.overdue = append(f.overdue, e)
@@ -116,7 +116,7 @@ func (f *follower) problem(path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch behind := len(f.ledger.missing(f.overdue...)); {
-	case !f.asked:
+	case !f.compared:
 		return fmt.Errorf("not yet compared with %s", f.peer.host)
 	case path == PeersPath && f.unreachable != nil:
 		return fmt.Errorf("cannot reach %w", f.unreachable)

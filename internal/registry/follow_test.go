@@ -24,7 +24,7 @@ func TestCopyingEndsOnlyWhenThePeerIsGone(t *testing.T) {
 		defer web.Close()
 		b := backend{"b", &url.URL{Scheme: "http", Host: web.Listener.Addr().String()}, &http.Transport{}}
 		f := &follower{server: &server{local: b}, peer: b}
-		if err := f.takeAll(t.Context(), missing); err == nil || (int(tried.Load()) < len(missing)) != gone {
+		if err := f.applyAll(t.Context(), missing); err == nil || (int(tried.Load()) < len(missing)) != gone {
 			t.Errorf("peer gone: %v; %d entries were attempted: %v", gone, tried.Load(), err)
 		}
 	}

@@ -86,13 +86,13 @@ func (s *server) byPassword(r *http.Request) string {
 
 func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodGet { // clients try OAuth first
-		return refusal(http.StatusNotFound, "UNSUPPORTED", "tokens are issued by GET")
+		return apiError(http.StatusNotFound, "UNSUPPORTED", "tokens are issued by GET")
 	}
 	name := s.byPassword(r)
 	// Docker sends its Docker Hub credentials to mirrors. They must not fail a pull that needs no login.
 	anonymous := r.Header.Get("Authorization") == "" || strings.HasSuffix(r.URL.Query().Get("scope"), ":pull")
 	if name == "" && (s.Private || !anonymous) {
-		return refusal(http.StatusUnauthorized, "UNAUTHORIZED", "wrong user name or password")
+		return apiError(http.StatusUnauthorized, "UNAUTHORIZED", "wrong user name or password")
 	}
 	reply(w, map[string]any{"token": s.users.token(name, time.Now().Add(tokenTime).Unix()),
 		"expires_in": tokenTime.Seconds() / 2})
@@ -111,9 +111,9 @@ func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) 
 	case name == "" && (writes || s.Private || asksHow):
 		w.Header().Set("WWW-Authenticate", fmt.Sprintf(`Bearer realm=%q,service="kubewright"`,
 			"https://"+r.Host+tokenPath))
-		return "", refusal(http.StatusUnauthorized, "UNAUTHORIZED", "log in as one of the registry's users")
+		return "", apiError(http.StatusUnauthorized, "UNAUTHORIZED", "log in as one of the registry's users")
 	case writes && !s.users[name].Push:
-		return "", refusal(http.StatusForbidden, "DENIED", name+" may only pull")
+		return "", apiError(http.StatusForbidden, "DENIED", name+" may only pull")
 	}
 	return name, nil
 }

@@ -34,7 +34,7 @@ func logIn(ctx context.Context, s *server, address, from, user, password string)
 	return answer.StatusCode
 }
 
-func (t *turns) waiting() (n int) {
+func (t *fairQueue) waiting() (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, q := range t.sources {

@@ -21,7 +21,7 @@ const (
 
 const (
 	// peerTimeout is how long a client request waits for a peer that is connected but unresponsive.
-	askTime = 5 * time.Second
+	peerTimeout = 5 * time.Second
 	// shareTime is how long a push waits for the peers to replicate it. containerd times out after 30 s.
 	shareTime = 20 * time.Second
 )
@@ -35,7 +35,7 @@ const (
 
 // forEachPeer calls ask for all peers concurrently. It does not skip peers that were down, because they may be back and
 // hold data that no other host has.
-func (s *server) askPeers(ctx context.Context, within time.Duration, ask func(context.Context, backend)) {
+func (s *server) forEachPeer(ctx context.Context, within time.Duration, ask func(context.Context, backend)) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -46,10 +46,10 @@ func (s *server) askPeers(ctx context.Context, within time.Duration, ask func(co
 }
 
 // mergedState returns the newest entries that match q, from this host and all reachable peers.
-func (s *server) known(ctx context.Context, q query) state {
+func (s *server) mergedState(ctx context.Context, q query) state {
 	var mu sync.Mutex
 	all := state{}
-	s.askPeers(ctx, askTime, func(ctx context.Context, peer backend) {
+	s.forEachPeer(ctx, peerTimeout, func(ctx context.Context, peer backend) {
 		if found, err := peer.call(ctx, listPath, q); err == nil {
 			mu.Lock()
 			defer mu.Unlock()
@@ -70,7 +70,7 @@ func (s *server) holder(ctx context.Context, path string) backend {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	var first sync.Once
-	s.askPeers(ctx, askTime, func(ctx context.Context, peer backend) {
+	s.forEachPeer(ctx, peerTimeout, func(ctx context.Context, peer backend) {
 		if peer.has(ctx, path) {
 			first.Do(func() { found = peer })
 			enough()
@@ -81,7 +81,7 @@ func (s *server) holder(ctx context.Context, path string) backend {
 
 // share replicates a write to the peers before it is acknowledged, so that it survives the loss of this host.
 func (s *server) share(ctx context.Context, entries []entry) {
-	s.askPeers(ctx, shareTime, func(ctx context.Context, peer backend) {
+	s.forEachPeer(ctx, shareTime, func(ctx context.Context, peer backend) {
 		if _, err := peer.call(ctx, takePath, listing{Entries: entries}); err != nil {
 			s.log.Printf("%s is not replicated yet: %v", entries[len(entries)-1], err)
 		}
@@ -94,15 +94,15 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	// Only listed peers may write, because a removed host keeps its valid certificate. Unlisted hosts may read, because
 	// a new host must replicate before this host learns about it.
 	host := r.TLS.PeerCertificates[0].Subject.CommonName
-	writes := r.URL.Path == takePath || r.URL.Path != listPath && !reads(r)
+	writes := r.URL.Path == takePath || r.URL.Path != listPath && !isRead(r)
 	if _, listed := s.peers[host]; writes && !listed {
-		return refusal(http.StatusForbidden, "DENIED", host+" is not a peer of "+s.Host+" and may only read")
+		return apiError(http.StatusForbidden, "DENIED", host+" is not a peer of "+s.Host+" and may only read")
 	}
 	if writes && !s.Sources.Allows(host, r.RemoteAddr) {
 		why := fmt.Sprintf("refusing a write by %s: it comes from %s, which is not an address of that host; "+
 			"if its addresses have changed, run \"kubewright apply\"", host, source.IP(r.RemoteAddr))
 		s.refusals.print(s.log, why)
-		return refusal(http.StatusForbidden, "DENIED", why)
+		return apiError(http.StatusForbidden, "DENIED", why)
 	}
 	switch r.URL.Path {
 	case listPath:
@@ -116,7 +116,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 		if err := readRequest(w, r, maxTake, &l); err != nil {
 			return err
 		}
-		if err := s.take(ctx, l.Entries...); err != nil {
+		if err := s.applyEntries(ctx, l.Entries...); err != nil {
 			return err
 		}
 		reply(w, listing{})
@@ -130,7 +130,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 func readRequest(w http.ResponseWriter, r *http.Request, limit int64, into any) error {
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(into)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return refusal(http.StatusRequestEntityTooLarge, "SIZE_INVALID",
+		return apiError(http.StatusRequestEntityTooLarge, "SIZE_INVALID",
 			fmt.Sprintf("the request is larger than %d bytes", limit))
 	}
 	return err

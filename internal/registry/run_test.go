@@ -96,7 +96,7 @@ func start(hosts ...*host) {
 		running.Go(func() { check(Run(ctx, h.Settings, h.t.Output())) })
 		h.stop = func() { cancel(); running.Wait() }
 		h.t.Cleanup(h.stop)
-		h.says(ReadyPath, "200")
+		h.waitFor(ReadyPath, "200")
 	}
 }
 
@@ -119,7 +119,7 @@ func ask(by *http.Transport, method, url string) string {
 	return fmt.Sprintf("%d %s", answer.StatusCode, must(io.ReadAll(answer.Body)))
 }
 
-func (h *host) says(path, want string) {
+func (h *host) waitFor(path, want string) {
 	h.t.Helper()
 	for end := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
 		if got := ask(balancer(h), "GET", "https://registry.test"+path); strings.HasPrefix(got, want) {
@@ -146,7 +146,7 @@ func pushed(tag string, hosts ...*host) v1.ImageIndex {
 }
 
 // checkImages pulls each image completely and compares it. A nil index means that the image must not exist.
-func (h *host) has(images map[string]v1.ImageIndex) {
+func (h *host) checkImages(images map[string]v1.ImageIndex) {
 	h.t.Helper()
 	for end, want := range images {
 		got, err := remote.Index(ref(end), via(h)...)
@@ -174,12 +174,12 @@ func TestAcknowledgedPushIsEverywhere(t *testing.T) {
 	a.stop()
 	b.stop()
 	start(c)
-	c.has(images)
+	c.checkImages(images)
 	if tags := must(remote.List(ref("").Context(), via(c)...)); !slices.Equal(tags, []string{"1", "2"}) {
 		t.Errorf("the tags are %q", tags)
 	}
-	c.says("/v2/_catalog", `200 {"repositories":["team/app"]}`)
-	c.says(PeersPath, "503 cannot reach a")
+	c.waitFor("/v2/_catalog", `200 {"repositories":["team/app"]}`)
+	c.waitFor(PeersPath, "503 cannot reach a")
 }
 
 func TestHostThatIsBehindAnswersRightly(t *testing.T) {
@@ -193,12 +193,12 @@ func TestHostThatIsBehindAnswersRightly(t *testing.T) {
 	uploads := b.DataDir + "/docker/registry/v2/repositories/team/app/_uploads"
 	check(errors.Join(os.RemoveAll(uploads), os.WriteFile(uploads, nil, 0o600))) // makes every upload to b fail
 	start(b)
-	b.has(images)
-	b.says(ReplicatedPath, "503 behind a by 8 tags and manifests, and copying fails")
+	b.checkImages(images)
+	b.waitFor(ReplicatedPath, "503 behind a by 8 tags and manifests, and copying fails")
 	check(os.Remove(uploads))
-	b.says(ReplicatedPath, "200")
+	b.waitFor(ReplicatedPath, "200")
 	a.stop()
-	b.has(images)
+	b.checkImages(images)
 }
 
 func TestConflictEndsTheSameOnAll(t *testing.T) {
@@ -209,17 +209,17 @@ func TestConflictEndsTheSameOnAll(t *testing.T) {
 	start(b)
 	images := map[string]v1.ImageIndex{":1": pushed(":1", b), at(loser): loser}
 	start(a, c)
-	b.says(PeersPath, "200")
+	b.waitFor(PeersPath, "200")
 	all := []*host{a, b, c}
 	for _, h := range all {
-		h.says(ReplicatedPath, "200")
+		h.waitFor(ReplicatedPath, "200")
 	}
 	for _, h := range all {
 		h.stop()
 	}
 	for _, h := range all {
 		start(h)
-		h.has(images)
+		h.checkImages(images)
 		h.stop()
 	}
 }
@@ -241,8 +241,8 @@ func TestOnlyDeletedImagesAreCollected(t *testing.T) {
 	b.stop()
 	check(CollectGarbage(t.Context(), b.Settings, t.Output()))
 	start(b)
-	b.has(map[string]v1.ImageIndex{":1": nil, at(deleted): nil, at(untagged): untagged, ":2": sharing})
-	b.says(blobPath("team/app", must(must(deleted.Image(children[1].Digest)).ConfigName()).String()), "404")
+	b.checkImages(map[string]v1.ImageIndex{":1": nil, at(deleted): nil, at(untagged): untagged, ":2": sharing})
+	b.waitFor(blobPath("team/app", must(must(deleted.Image(children[1].Digest)).ConfigName()).String()), "404")
 }
 
 func TestAccess(t *testing.T) {

@@ -27,7 +27,7 @@ type server struct {
 	refusals refusalLog
 
 	logins     sync.Map
-	hashing    turns
+	hashing    fairQueue
 	committing sync.Mutex
 	copying    singleflight.Group
 }
@@ -40,7 +40,7 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	case r.TLS.ServerName == PeerName:
 		if err = s.keys.verify(r); err != nil {
 			w.Header().Set("Connection", "close") // the next connection may have a renewed certificate
-			err = refusal(http.StatusForbidden, "DENIED", err.Error())
+			err = apiError(http.StatusForbidden, "DENIED", err.Error())
 			break
 		}
 		err = s.servePeer(ctx, w, r)
@@ -71,9 +71,9 @@ func (s *server) health(ctx context.Context, path string) error {
 }
 
 func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	refused, is := errors.AsType[refusedError](err)
+	refused, is := errors.AsType[responseError](err)
 	if !is {
-		refused = refusal(http.StatusServiceUnavailable, "UNAVAILABLE", err.Error())
+		refused = apiError(http.StatusServiceUnavailable, "UNAVAILABLE", err.Error())
 	}
 	if refused.status >= http.StatusInternalServerError && r.Context().Err() == nil {
 		s.log.Printf("%s %q: %v", r.Method, r.URL.Path, err)
@@ -84,9 +84,9 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 // apiError returns an error response in the format of the OCI distribution specification.
-func refusal(status int, code, message string) refusedError {
+func apiError(status int, code, message string) responseError {
 	body, _ := json.Marshal(map[string][]map[string]string{"errors": {{"code": code, "message": message}}})
-	return refusedError{status, body}
+	return responseError{status, body}
 }
 
 func reply(w http.ResponseWriter, answer any) {

@@ -66,7 +66,7 @@ func (f front) listen(s *server) string {
 }
 
 func refusedWith(err error) int {
-	refused, _ := errors.AsType[refusedError](err)
+	refused, _ := errors.AsType[responseError](err)
 	return refused.status
 }
 

@@ -51,7 +51,7 @@ func (s Settings) distribution(ctx context.Context, out io.Writer, args ...strin
 		return err
 	}
 	cmd := exec.CommandContext(ctx, s.Program, append(args, config)...)
-	out = &withoutMisses{to: out}
+	out = &notFoundFilter{to: out}
 	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"OTEL_TRACES_EXPORTER=none"}, out, out
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s %s: %w", s.Program, args[0], err)
@@ -60,12 +60,12 @@ func (s Settings) distribution(ctx context.Context, out io.Writer, args ...strin
 }
 
 // notFoundFilter drops the error line that distribution logs for each 404 response. Every push causes several.
-type withoutMisses struct {
+type notFoundFilter struct {
 	to   io.Writer
 	rest []byte
 }
 
-func (w *withoutMisses) Write(p []byte) (int, error) {
+func (w *notFoundFilter) Write(p []byte) (int, error) {
 	text := append(w.rest, p...)
 	end := bytes.LastIndexByte(text, '\n') + 1
 	for line := range bytes.Lines(text[:end]) {

@@ -80,7 +80,7 @@ const connectTime = 1200 * time.Millisecond
 // transport returns the HTTP transport for a peer. HTTP/2 pings abort a copy from a peer that has lost power.
 func (s *server) transport() *http.Transport {
 	return &http.Transport{ForceAttemptHTTP2: true, DisableCompression: true, DialTLSContext: s.dial,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: askTime}}
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: peerTimeout}}
 }
 
 func (s *server) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -92,7 +92,7 @@ func (s *server) dial(ctx context.Context, network, address string) (net.Conn, e
 	if c.RootCAs, err = s.keys.roots(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	dialer := net.Dialer{Timeout: connectTime, LocalAddr: s.Sources.Local(ctx, s.Host, address)}
 	plain, err := dialer.DialContext(ctx, network, address)

@@ -9,7 +9,7 @@ import (
 // fairQueue runs one password check at a time, so that wrong passwords use at most one CPU. Each source address has one
 // slot in the queue, so a flood delays other sources by only one check. No source is ever locked out, because all
 // clients behind a load balancer share its address. The zero value is ready to use.
-type turns struct {
+type fairQueue struct {
 	running sync.Mutex
 
 	mu      sync.Mutex
@@ -23,7 +23,7 @@ type sourceQueue struct {
 }
 
 // do waits for the client's turn and calls check, unless ctx is done first.
-func (t *turns) do(ctx context.Context, client netip.Addr, check func()) {
+func (t *fairQueue) do(ctx context.Context, client netip.Addr, check func()) {
 	if client.Is6() { // one machine can use a whole /64
 		client = netip.PrefixFrom(client, 64).Masked().Addr()
 	}
@@ -42,7 +42,7 @@ func (t *turns) do(ctx context.Context, client netip.Addr, check func()) {
 	}
 }
 
-func (t *turns) enter(client netip.Addr) *sourceQueue {
+func (t *fairQueue) enter(client netip.Addr) *sourceQueue {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sources == nil {
@@ -55,7 +55,7 @@ func (t *turns) enter(client netip.Addr) *sourceQueue {
 	return t.sources[client]
 }
 
-func (t *turns) leave(client netip.Addr, q *sourceQueue) {
+func (t *fairQueue) leave(client netip.Addr, q *sourceQueue) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q.requests--; q.requests == 0 {

@@ -22,8 +22,8 @@ func TestRegistryRenewsOnlyItself(t *testing.T) {
 		h.Signers, h.Identities, h.AsRegistry = etcdHost(t, plane).Signers, []string{c.shows.Path}, true
 		plane.Grants["e1"][own.ID().String()] = own.Request
 		check(t, plane.runAt(250*day))
-		if err := h.runAt(250 * day); h.fresh() != c.renewed {
-			t.Errorf("requesting %s with identity %s: renewed %v, %v", c.wants.Path, c.shows.Path, h.fresh(), err)
+		if err := h.runAt(250 * day); h.upToDate() != c.renewed {
+			t.Errorf("requesting %s with identity %s: renewed %v, %v", c.wants.Path, c.shows.Path, h.upToDate(), err)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func (h *host) runAt(at time.Duration) error {
 }
 
 // upToDate reports whether an apply would find nothing to change.
-func (h *host) fresh() bool {
+func (h *host) upToDate() bool {
 	for _, l := range h.leaves {
 		o, err := l.Observe(h.t.Context(), h.Env(nil))
 		check(h.t, err)
@@ -164,7 +164,7 @@ func TestFiveYears(t *testing.T) {
 	}
 	for at := day; at < 5*year; at += 7 * day {
 		for _, h := range []*host{plane, dedicated} {
-			if err := h.runAt(at); err != nil || !h.fresh() {
+			if err := h.runAt(at); err != nil || !h.upToDate() {
 				t.Fatalf("day %d: something is still due; %v", at/day, err)
 			}
 		}
@@ -189,12 +189,12 @@ func TestNotDuringAnApply(t *testing.T) {
 	h := controlPlane(t)
 	release, _, err := h.lock.TryLock(agent.Holder{})
 	check(t, err)
-	if err := h.runAt(2 * year); err != nil || h.fresh() {
-		t.Errorf("during the apply: renewed %v, %v", h.fresh(), err)
+	if err := h.runAt(2 * year); err != nil || h.upToDate() {
+		t.Errorf("during the apply: renewed %v, %v", h.upToDate(), err)
 	}
 	release()
-	if err := h.runAt(2 * year); err != nil || !h.fresh() {
-		t.Errorf("after the apply: renewed %v, %v", h.fresh(), err)
+	if err := h.runAt(2 * year); err != nil || !h.upToDate() {
+		t.Errorf("after the apply: renewed %v, %v", h.upToDate(), err)
 	}
 }
 
@@ -202,8 +202,8 @@ func TestWithoutEtcdOnlyWhenUrgent(t *testing.T) {
 	for at, want := range map[time.Duration]bool{250 * day: false, 310 * day: true, 2 * year: true} {
 		h := controlPlane(t)
 		h.Lock = &Lock{CA: etcdCA}
-		if err := h.runAt(at); (err == nil) != want || h.fresh() != want {
-			t.Errorf("day %d: renewed %v, %v", at/day, h.fresh(), err)
+		if err := h.runAt(at); (err == nil) != want || h.upToDate() != want {
+			t.Errorf("day %d: renewed %v, %v", at/day, h.upToDate(), err)
 		}
 	}
 }
@@ -214,8 +214,8 @@ func TestKubeletOnlyWhenExpired(t *testing.T) {
 		Request: request(pki.Kubernetes, "system:node:cp")}, systemd.KubeletUnit)
 	for want, at := range []time.Duration{year - day, year + day} {
 		check(t, h.runAt(at))
-		if got := h.Restarts(systemd.KubeletUnit); got != want || !h.fresh() {
-			t.Errorf("day %d: %d restarts, valid %v", at/day, got, h.fresh())
+		if got := h.Restarts(systemd.KubeletUnit); got != want || !h.upToDate() {
+			t.Errorf("day %d: %d restarts, valid %v", at/day, got, h.upToDate())
 		}
 	}
 }
@@ -243,8 +243,8 @@ func TestCrashAnywhere(t *testing.T) {
 			}
 			_ = h.runAt(250 * day)
 			h.Before = nil
-			if err := h.runAt(250 * day); err != nil || !h.fresh() || plane.Restarts(scheduler) == 0 {
-				t.Fatalf("after %d operations: renewed %v, %d restarts, %v", n, h.fresh(), plane.Restarts(scheduler),
+			if err := h.runAt(250 * day); err != nil || !h.upToDate() || plane.Restarts(scheduler) == 0 {
+				t.Fatalf("after %d operations: renewed %v, %d restarts, %v", n, h.upToDate(), plane.Restarts(scheduler),
 					err)
 			}
 		}
@@ -275,7 +275,7 @@ func TestSignerRefuses(t *testing.T) {
 		check(t, err)
 		csr, err := pki.NewUserRequest([]byte(key), "another name", nil)
 		check(t, err)
-		got, err := ask(t.Context(), config, nil, h.Signers[1], question{member(c.file, "").ID(), csr})
+		got, err := requestCertificate(t.Context(), config, nil, h.Signers[1], signRequest{member(c.file, "").ID(), csr})
 		if (err != nil) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		} else if why := pki.Problem(got, []byte(key), ours.Certificate, e1, time.Now()); err == nil && why != "" {

@@ -13,22 +13,22 @@ import (
 
 const (
 	// workTimeout limits how long renewal holds the host lock, and thus how long an apply may have to wait for it.
-	workTime = 2 * time.Minute
+	workTimeout = 2 * time.Minute
 	// healthTimeout is how long restarted components may take to become healthy.
-	healthTime = 3 * time.Minute
+	healthTimeout = 3 * time.Minute
 )
 
 // Run renews the certificates that are due on this host. It takes no lock if none are. It does not hold the host lock
 // while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
 func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
-	w, err := look(ctx, env)
+	w, err := findWork(ctx, env)
 	if err != nil || w.none() {
 		return err
 	}
 	if w.Lock != nil {
 		held, err := w.Lock.hold(ctx, env, w.Host, func(ctx context.Context) error {
-			env.Tell("acquired the renewal lock in etcd")
-			restarted, err := unlessBusy(ctx, env, machine, w.Host)
+			env.ReportProgress("acquired the renewal lock in etcd")
+			restarted, err := renewUnlessBusy(ctx, env, machine, w.Host)
 			if restarted {
 				err = errors.Join(err, awaitHealth(ctx, env, w.Probes))
 			}
@@ -37,28 +37,28 @@ func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 		if held || !w.urgent {
 			return err
 		}
-		env.Tell(fmt.Sprintf("%v; continuing without the lock, because renewal is urgent", err))
+		env.ReportProgress(fmt.Sprintf("%v; continuing without the lock, because renewal is urgent", err))
 	}
-	_, err = unlessBusy(ctx, env, machine, w.Host)
+	_, err = renewUnlessBusy(ctx, env, machine, w.Host)
 	return err
 }
 
 // renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
 // next run.
-func unlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (restarted bool, err error) {
+func renewUnlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (restarted bool, err error) {
 	release, busy, err := machine.TryLock(agent.Holder{Run: "renewal", Who: "a timer", From: host,
 		Since: env.Kernel.Now(), Doing: "renew certificates"})
 	if err != nil {
 		return false, err
 	}
 	if busy != nil {
-		env.Tell("renewal postponed: the host is locked by " + busy.String())
+		env.ReportProgress("renewal postponed: the host is locked by " + busy.String())
 		return false, nil
 	}
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, workTime)
+	ctx, cancel := context.WithTimeout(ctx, workTimeout)
 	defer cancel()
-	w, err := look(ctx, env) // check again: an apply may have run in the meantime
+	w, err := findWork(ctx, env) // check again: an apply may have run in the meantime
 	if err != nil {
 		return false, err
 	}
@@ -70,7 +70,7 @@ func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Enco
 	if err != nil {
 		return err
 	}
-	why, err := resource.Patiently(ctx, env, time.Second, healthTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, time.Second, healthTimeout, func(ctx context.Context) (string, error) {
 		for _, p := range probes {
 			if why, err := p.Check(ctx, env); why != "" || err != nil {
 				return why, err
@@ -82,8 +82,8 @@ func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Enco
 	case err != nil:
 		return err
 	case why != "":
-		return fmt.Errorf("the control plane is still unhealthy %s after certificate renewal: %s", healthTime, why)
+		return fmt.Errorf("the control plane is still unhealthy %s after certificate renewal: %s", healthTimeout, why)
 	}
-	env.Tell("the control plane is healthy")
+	env.ReportProgress("the control plane is healthy")
 	return nil
 }

@@ -36,13 +36,13 @@ const (
 	maxMessage   = 64 << 10
 )
 
-type question struct {
+type signRequest struct {
 	Of resource.ID `json:"of"`
 	// Request is a certificate signing request. Only its public key is used.
 	Request []byte `json:"request"`
 }
 
-type answer struct {
+type signResponse struct {
 	Certificate []byte `json:"certificate,omitempty"`
 	Refused     string `json:"refused,omitempty"`
 }
@@ -71,12 +71,12 @@ func Serve(env *resource.Env, plain net.Conn) error {
 		return err
 	}
 	conn := tls.Server(plain, config)
-	var q question
+	var q signRequest
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
 		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
 	}
 	peer := conn.ConnectionState().PeerCertificates[0]
-	var a answer
+	var a signResponse
 	r, err := s.granted(peer, q.Of, conn.ConnectionState().ServerName == registrySignerName)
 	if err == nil {
 		err = s.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
@@ -87,7 +87,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	if err != nil {
 		a.Refused = err.Error()
 	} else {
-		env.Tell(fmt.Sprintf("signed %s for %s", q.Of, peer.Subject.CommonName))
+		env.ReportProgress(fmt.Sprintf("signed %s for %s", q.Of, peer.Subject.CommonName))
 	}
 	return errors.Join(err, json.NewEncoder(conn).Encode(a))
 }
@@ -157,14 +157,14 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 }
 
 // requestFromSigners sends a signing request to each control plane node in turn until one succeeds.
-func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question) ([]byte, error) {
+func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, q signRequest) ([]byte, error) {
 	config, err := s.identity(env)
 	if err != nil {
 		return nil, err
 	}
 	var why []string
 	for _, address := range s.Signers {
-		certificate, err := ask(ctx, config, s.Sources.Local(ctx, s.Host, address), address, q)
+		certificate, err := requestCertificate(ctx, config, s.Sources.Local(ctx, s.Host, address), address, q)
 		if err == nil {
 			return certificate, nil
 		}
@@ -194,7 +194,7 @@ func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 		strings.Join(why, ", "))
 }
 
-func ask(ctx context.Context, config *tls.Config, from net.Addr, address string, q question) ([]byte, error) {
+func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, address string, q signRequest) ([]byte, error) {
 	deadline := time.Now().Add(exchangeTime)
 	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline, LocalAddr: from}}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
@@ -205,7 +205,7 @@ func ask(ctx context.Context, config *tls.Config, from net.Addr, address string,
 	if err := errors.Join(conn.SetDeadline(deadline), json.NewEncoder(conn).Encode(q)); err != nil {
 		return nil, err
 	}
-	var a answer
+	var a signResponse
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a); err != nil {
 		return nil, err
 	}

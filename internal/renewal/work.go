@@ -35,7 +35,7 @@ type work struct {
 func (w work) none() bool { return len(w.due) == 0 && !w.urgent && !w.oldServer }
 
 // findWork determines what is due, without changing anything.
-func look(ctx context.Context, env *resource.Env) (w work, err error) {
+func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 	if w.Settings, err = readSettings(env); err != nil {
 		return w, err
 	}
@@ -49,7 +49,7 @@ func look(ctx context.Context, env *resource.Env) (w work, err error) {
 		return w, err
 	}
 	for _, r := range w.readers {
-		by, err := w.owed(r)
+		by, err := w.pendingTriggers(r)
 		if err != nil {
 			return w, err
 		}
@@ -87,7 +87,7 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 
 // pendingTriggers returns the changes that reader still has to restart for, but only if one of them is a certificate.
 // Other pending restarts are left to apply.
-func (w work) owed(reader resource.Resource) ([]resource.ID, error) {
+func (w work) pendingTriggers(reader resource.Resource) ([]resource.ID, error) {
 	by, err := w.restarts.Owed(reader)
 	if !slices.ContainsFunc(w.leaves, func(l resource.Resource) bool { return slices.Contains(by, l.ID()) }) {
 		return nil, err
@@ -101,13 +101,13 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 		if err := w.renew(ctx, *env, l); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("renewing %s: %w", l.ID(), err))
 		} else {
-			env.Tell("renewed " + l.ID().String())
+			env.ReportProgress("renewed " + l.ID().String())
 		}
 	}
 	for _, r := range w.readers {
-		by, err := w.owed(r)
+		by, err := w.pendingTriggers(r)
 		if t, ok := r.(resource.Triggered); ok && len(by) > 0 {
-			env.Tell("restarting " + r.ID().Name)
+			env.ReportProgress("restarting " + r.ID().Name)
 			if err = t.Fire(ctx, env, by); err == nil {
 				restarted, err = true, w.restarts.Done(r.ID())
 			}
@@ -117,8 +117,8 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 		}
 	}
 	if w.oldServer {
-		env.Tell("restarting " + w.APIServer.Name)
-		return true, errors.Join(failed, resource.EndStaticPod(ctx, env, w.APIServer))
+		env.ReportProgress("restarting " + w.APIServer.Name)
+		return true, errors.Join(failed, resource.StopStaticPod(ctx, env, w.APIServer))
 	}
 	return restarted, failed
 }
@@ -126,7 +126,7 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 func (w work) renew(ctx context.Context, env resource.Env, l leaf) error {
 	env.Sign = func(ctx context.Context, of resource.ID, request []byte) (certificate []byte, err error) {
 		if len(w.Signers) > 0 {
-			certificate, err = w.askSigners(ctx, &env, question{of, request})
+			certificate, err = w.requestFromSigners(ctx, &env, signRequest{of, request})
 		} else {
 			certificate, err = sign(&env, l.Requested(), request)
 		}

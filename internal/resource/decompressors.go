@@ -16,7 +16,7 @@ type Decompressors struct{ idle sync.Pool }
 // decompressor reads a zstd stream.
 type decompressor struct {
 	zstd *zstd.Decoder // nil after Close
-	of   *Decompressors
+	pool *Decompressors
 }
 
 // Open returns a reader that decompresses r. It uses one goroutine, because the host has other blobs to load and
@@ -46,10 +46,10 @@ func (d *decompressor) Close() error {
 	d.zstd = nil
 	switch {
 	case z == nil:
-	case d.of == nil || z.Reset(nil) != nil:
+	case d.pool == nil || z.Reset(nil) != nil:
 		z.Close()
 	default:
-		d.of.idle.Put(z)
+		d.pool.idle.Put(z)
 	}
 	return nil
 }

@@ -292,7 +292,7 @@ type SecretUser interface {
 }
 
 // ReportProgress passes a message to Progress, if that is set.
-func (e *Env) Tell(message string) {
+func (e *Env) ReportProgress(message string) {
 	if e.Progress != nil {
 		e.Progress(message)
 	}

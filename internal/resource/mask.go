@@ -21,7 +21,7 @@ import (
 //
 // Mask cannot detect a secret that looks like an ordinary word and has an innocuous name.
 func Mask(text string) string {
-	m := masking{of: -1}
+	m := masking{indent: -1}
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		content, ended := strings.CutSuffix(line, "\n")
@@ -38,25 +38,27 @@ func Mask(text string) string {
 }
 
 // WithoutDigest removes the Pod's digest from the annotation in a static Pod manifest.
-func WithoutDigest(text string) string { return look().manifest.ReplaceAllString(text, "${1}…") }
+func WithoutDigest(text string) string {
+	return secretPatterns().manifest.ReplaceAllString(text, "${1}…")
+}
 
 // masking is the state that Mask carries from one line to the next.
 type masking struct {
-	pem   bool // inside a private key
-	quote byte // quote character that ends the hidden text; 0 if it is not quoted
-	of    int  // indentation of the secret's name, whose value continues in deeper lines; -1 if none
-	next  bool // the value starts on the next line
-	items bool // the value may be a list whose items are indented like the name
+	pem    bool // inside a private key
+	quote  byte // quote character that ends the hidden text; 0 if it is not quoted
+	indent int  // indentation of the secret's name, whose value continues in deeper lines; -1 if none
+	next   bool // the value starts on the next line
+	items  bool // the value may be a list whose items are indented like the name
 }
 
 // maskPatterns holds the patterns that match secrets and their context.
-type looks struct {
+type maskPatterns struct {
 	pemBegins, pemEnds *regexp.Regexp
 	name               *regexp.Regexp
 	separator          *regexp.Regexp   // between a name and its value
-	nothing            *regexp.Regexp   // rest of a line whose value starts on the next line
+	noValue            *regexp.Regexp   // rest of a line whose value starts on the next line
 	harmless           *regexp.Regexp   // values that are not secret under any name
-	telling            []*regexp.Regexp // secrets recognizable without a name, in a capture group
+	tokens             []*regexp.Regexp // secrets recognizable without a name, in a capture group
 	word               *regexp.Regexp   // words long enough to be checked for randomness
 	digest, sshType    *regexp.Regexp   // prefixes of random-looking words that are not secret
 	hex                *regexp.Regexp
@@ -64,16 +66,16 @@ type looks struct {
 }
 
 // secretPatterns compiles the patterns on first use, because most agents never need them.
-var look = sync.OnceValue(func() looks {
-	return looks{
+var secretPatterns = sync.OnceValue(func() maskPatterns {
+	return maskPatterns{
 		pemBegins: regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`),
 		pemEnds:   regexp.MustCompile(`-----END [A-Z0-9 ]*PRIVATE KEY`),
 		name:      regexp.MustCompile(`[\w.-]+`),
 		separator: regexp.MustCompile(`^["']?[ \t]*[:=]?[ \t]*`),
-		nothing:   regexp.MustCompile(`^["']?[ \t]*[:=,]?[ \t]*(?:[|>][0-9+-]{0,2})?["'\[{]?[ \t]*$`),
+		noValue:   regexp.MustCompile(`^["']?[ \t]*[:=,]?[ \t]*(?:[|>][0-9+-]{0,2})?["'\[{]?[ \t]*$`),
 		harmless: regexp.MustCompile(`^(?:true|false|null|none|(?:[0-9]+(?:ms|s|m|h))+|` +
 			`(?:~|/(?:etc|var|run|root|usr|opt|srv|home))/[\w./-]*(?:,/[\w./-]+)*)?$`),
-		telling: []*regexp.Regexp{
+		tokens: []*regexp.Regexp{
 			regexp.MustCompile(`\b([a-z0-9]{6}\.[a-z0-9]{16})\b`),     // a bootstrap token
 			regexp.MustCompile(`\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)`), // a service account token
 			regexp.MustCompile(`(?i)\b(?:bearer|basic)[ \t]+([^ \t"']+)`),
@@ -92,42 +94,42 @@ func (m *masking) line(line string) string {
 	in := len(line) - len(strings.TrimLeft(line, " \t"))
 	nothing := line[:in] + Hidden
 	switch {
-	case m.pem || look().pemBegins.MatchString(line):
-		m.pem = !look().pemEnds.MatchString(line)
+	case m.pem || secretPatterns().pemBegins.MatchString(line):
+		m.pem = !secretPatterns().pemEnds.MatchString(line)
 		return nothing
 	case in == len(line):
 		return line
 	case m.quote != 0:
-		if odd(line, m.quote) {
+		if unbalanced(line, m.quote) {
 			m.quote = 0
 		}
 		return nothing
 	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[in:]):
 		m.next = false // below "authorization:" in the kubelet's configuration
 		return line
-	case m.of >= 0 && (m.next || in > m.of || m.items && in == m.of && line[in] == '-'):
+	case m.indent >= 0 && (m.next || in > m.indent || m.items && in == m.indent && line[in] == '-'):
 		m.next = false
-		m.opens(line)
+		m.trackQuote(line)
 		return nothing
 	}
-	*m = masking{of: -1}
+	*m = masking{indent: -1}
 	at, follows, found := secretIn(line)
 	switch {
 	case !found:
 		return maskWords(line)
 	case !follows:
-		*m = masking{of: in, next: true, items: line[in] != '-'}
+		*m = masking{indent: in, next: true, items: line[in] != '-'}
 		return maskWords(line)
 	}
-	m.of = in
-	m.opens(line)
+	m.indent = in
+	m.trackQuote(line)
 	return maskWords(line[:at]) + Hidden
 }
 
 // trackQuote records that a line ends inside a quoted string. Quotes in comments are ignored.
-func (m *masking) opens(line string) {
+func (m *masking) trackQuote(line string) {
 	for _, quote := range []byte{'"', '\''} {
-		if odd(line, quote) && !strings.HasPrefix(strings.TrimSpace(line), "#") {
+		if unbalanced(line, quote) && !strings.HasPrefix(strings.TrimSpace(line), "#") {
 			m.quote = quote
 			return
 		}
@@ -135,16 +137,16 @@ func (m *masking) opens(line string) {
 }
 
 // unbalanced reports whether a line contains an odd number of unescaped quote characters.
-func odd(line string, quote byte) bool {
+func unbalanced(line string, quote byte) bool {
 	return strings.Count(strings.ReplaceAll(strings.ReplaceAll(line, `\\`, ""), `\"`, ""), string(quote))%2 == 1
 }
 
 // secretIn finds the first name in a line that suggests a secret. It returns the offset of the value, and whether the
 // value starts on this line.
 func secretIn(line string) (at int, follows, found bool) {
-	for _, n := range look().name.FindAllStringIndex(line, -1) {
+	for _, n := range secretPatterns().name.FindAllStringIndex(line, -1) {
 		name, rest := line[n[0]:n[1]], line[n[1]:]
-		named := look().separator.FindString(rest)
+		named := secretPatterns().separator.FindString(rest)
 		variable := name == "value" && strings.Contains(named, ":")
 		if !variable && !namesSecret(name) {
 			continue
@@ -152,13 +154,13 @@ func secretIn(line string) (at int, follows, found bool) {
 		if n[0] > 0 && line[n[0]-1] == '/' && !strings.ContainsAny(named, ":= \t") {
 			continue // a path element
 		}
-		if look().nothing.MatchString(rest) {
+		if secretPatterns().noValue.MatchString(rest) {
 			if strings.Trim(line[:n[0]], " \t-\"'[{") == "" || strings.TrimRight(rest, "\"' \t") != "" {
 				return 0, false, true
 			}
 			continue // the word is a value, not a name
 		}
-		if !look().harmless.MatchString(strings.Trim(rest[len(named):], "\"' \t,]}")) {
+		if !secretPatterns().harmless.MatchString(strings.Trim(rest[len(named):], "\"' \t,]}")) {
 			return n[1] + len(named), true, true
 		}
 	}
@@ -180,8 +182,8 @@ func namesSecret(name string) bool {
 
 // withoutTokens hides tokens, and credentials in headers and URLs.
 func withoutTokens(line string) string {
-	for _, t := range look().telling {
-		line = replaced(line, t.FindAllStringSubmatchIndex(line, -1), func(int, int) bool { return true })
+	for _, t := range secretPatterns().tokens {
+		line = hideMatches(line, t.FindAllStringSubmatchIndex(line, -1), func(int, int) bool { return true })
 	}
 	return line
 }
@@ -189,15 +191,15 @@ func withoutTokens(line string) string {
 // maskWords hides the words in a line that look like secrets regardless of their context.
 func maskWords(line string) string {
 	line = withoutTokens(line)
-	return replaced(line, look().word.FindAllStringIndex(line, -1), func(from, to int) bool {
-		known := look().digest.MatchString(line[:from]) || look().sshType.MatchString(line[:from]) &&
+	return hideMatches(line, secretPatterns().word.FindAllStringIndex(line, -1), func(from, to int) bool {
+		known := secretPatterns().digest.MatchString(line[:from]) || secretPatterns().sshType.MatchString(line[:from]) &&
 			strings.HasPrefix(line[from:to], "AAAA")
-		return !known && slices.ContainsFunc(strings.Split(strings.TrimRight(line[from:to], "="), "/"), random)
+		return !known && slices.ContainsFunc(strings.Split(strings.TrimRight(line[from:to], "="), "/"), looksRandom)
 	})
 }
 
 // hideMatches hides the last submatch of each match for which hide returns true.
-func replaced(line string, places [][]int, hide func(from, to int) bool) string {
+func hideMatches(line string, places [][]int, hide func(from, to int) bool) string {
 	var b strings.Builder
 	end := 0
 	for _, p := range places {
@@ -211,11 +213,11 @@ func replaced(line string, places [][]int, hide func(from, to int) bool) string 
 }
 
 // looksRandom reports whether a word looks randomly generated.
-func random(word string) bool {
+func looksRandom(word string) bool {
 	if len(word) < 20 {
 		return false
 	}
-	return look().hex.MatchString(word) && strings.ContainsAny(word, "0123456789") ||
+	return secretPatterns().hex.MatchString(word) && strings.ContainsAny(word, "0123456789") ||
 		strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != word && strings.ToUpper(word) != word
 }
 

@@ -92,7 +92,7 @@ func FuzzMask(f *testing.F) {
 	f.Add("'x")
 	f.Fuzz(func(t *testing.T, secret string) {
 		if len(secret) < 6 || strings.ContainsFunc(secret, func(r rune) bool { return r < ' ' || r > '~' }) ||
-			look().harmless.MatchString(strings.Trim(secret, "\"' \t,]}")) {
+			secretPatterns().harmless.MatchString(strings.Trim(secret, "\"' \t,]}")) {
 			return
 		}
 		for _, shape := range []string{

@@ -10,13 +10,13 @@ import (
 // Poll calls try at the given interval until it succeeds, fails, or the limit expires. While try is not done, it
 // returns the reason as why. Poll reports that reason as progress, and returns it on timeout. If the run is
 // interrupted, Poll stops waiting and returns context.Canceled.
-func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try func(context.Context) (why string,
+func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(context.Context) (why string,
 	err error)) (why string, err error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	for said := ""; ; {
+	for lastReason := ""; ; {
 		why, err := try(limited)
 		switch {
 		case err == nil && why == "":
@@ -28,24 +28,24 @@ func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try fu
 			if err != nil {
 				why = err.Error()
 			}
-			return cmp.Or(said, why), nil
+			return cmp.Or(lastReason, why), nil
 		case err != nil:
 			return "", err
 		}
-		if said != why {
-			said = why
-			env.Tell(said)
+		if lastReason != why {
+			lastReason = why
+			env.ReportProgress(lastReason)
 		}
 		select {
 		case <-tick.C:
 		case <-env.Interrupted:
 		case <-limited.Done():
-			return said, ctx.Err()
+			return lastReason, ctx.Err()
 		}
 		select {
 		// checked again because a tick is always ready if an attempt takes longer than the interval
 		case <-env.Interrupted:
-			return "", fmt.Errorf("stopped waiting: %s: %w", said, context.Canceled)
+			return "", fmt.Errorf("stopped waiting: %s: %w", lastReason, context.Canceled)
 		default:
 		}
 	}

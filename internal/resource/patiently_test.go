@@ -14,17 +14,17 @@ func TestPatientlyEnds(t *testing.T) {
 		"as an error": func(err error) (string, error) { return "", err },
 		"as a reason": func(err error) (string, error) { return "no API server is ready: " + err.Error(), nil },
 	} {
-		t.Run(name, func(t *testing.T) { patientlyEnds(t, end) })
+		t.Run(name, func(t *testing.T) { checkPollTimeout(t, end) })
 	}
 }
 
 // checkPollTimeout checks the result when the timeout cancels the last attempt, which reports that through end.
-func patientlyEnds(t *testing.T, end func(error) (string, error)) {
+func checkPollTimeout(t *testing.T, end func(error) (string, error)) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
 		env := &Env{Progress: func(message string) { said = append(said, message) }}
 		start, tries := time.Now(), 0
-		why, err := Patiently(t.Context(), env, time.Second, time.Minute, func(ctx context.Context) (string, error) {
+		why, err := Poll(t.Context(), env, time.Second, time.Minute, func(ctx context.Context) (string, error) {
 			if tries++; tries < 10 {
 				return "one", nil
 			} else if tries < 20 {
@@ -45,7 +45,7 @@ func TestPatientlyIsInterrupted(t *testing.T) {
 		interrupted := make(chan struct{})
 		time.AfterFunc(10*time.Second, func() { close(interrupted) })
 		start := time.Now()
-		why, err := Patiently(t.Context(), &Env{Interrupted: interrupted}, time.Second, time.Minute,
+		why, err := Poll(t.Context(), &Env{Interrupted: interrupted}, time.Second, time.Minute,
 			func(context.Context) (string, error) { return "one", nil })
 		if !errors.Is(err, context.Canceled) || why != "" || time.Since(start) != 10*time.Second {
 			t.Errorf("after %v: got %q, %v", time.Since(start), why, err)

@@ -34,7 +34,7 @@ func ReadUpTo(env *Env, path string, limit int64) ([]byte, error) {
 }
 
 // ReadIfExists reads a file of a few KB. It returns nil if the file does not exist.
-func ReadIfThere(env *Env, path string) ([]byte, error) {
+func ReadIfExists(env *Env, path string) ([]byte, error) {
 	r, err := env.Files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -69,7 +69,7 @@ type Counted struct {
 	From        io.Reader
 	What        string
 	Total, done int64 // bytes
-	said        int64 // progress last reported, in steps of 5%
+	reported    int64 // progress last reported, in steps of 5%
 	Env         *Env
 }
 
@@ -77,9 +77,9 @@ func (c *Counted) Read(b []byte) (int, error) {
 	n, err := c.From.Read(b)
 	c.done += int64(n)
 	if c.Total > 0 {
-		if now := min(20*c.done/c.Total, 20); now > c.said {
-			c.said = now
-			c.Env.Tell(fmt.Sprintf("%s: %s of %s, %d %%", c.What, units.BytesSize(float64(c.done)),
+		if now := min(20*c.done/c.Total, 20); now > c.reported {
+			c.reported = now
+			c.Env.ReportProgress(fmt.Sprintf("%s: %s of %s, %d %%", c.What, units.BytesSize(float64(c.done)),
 				units.BytesSize(float64(c.Total)), 5*now))
 		}
 	}
@@ -87,7 +87,7 @@ func (c *Counted) Read(b []byte) (int, error) {
 }
 
 // RequireDiskSpace returns an error if dir has fewer than needed bytes free.
-func NeedRoom(env *Env, dir string, needed int64, what string) error {
+func RequireDiskSpace(env *Env, dir string, needed int64, what string) error {
 	free, err := env.Files.Free(dir)
 	if err != nil {
 		return fmt.Errorf("checking free disk space in %s: %w", dir, err)

@@ -31,7 +31,7 @@ func StaticPods(ctx context.Context, env *Env, name string) ([]*cri.PodSandbox, 
 }
 
 // StopStaticPod stops the running containers of a static Pod. The kubelet restarts them immediately.
-func EndStaticPod(ctx context.Context, env *Env, p StaticPod) error {
+func StopStaticPod(ctx context.Context, env *Env, p StaticPod) error {
 	pods, err := StaticPods(ctx, env, p.Name)
 	if err != nil {
 		return TransientError{err}
@@ -47,8 +47,8 @@ const StopTime = 30 * time.Second
 
 // StopContainers stops the running containers of the given sandboxes. The runtime kills any container that has not
 // exited within the given time.
-func StopContainers(ctx context.Context, env *Env, of []*cri.PodSandbox, within time.Duration) error {
-	for _, pod := range of {
+func StopContainers(ctx context.Context, env *Env, sandboxes []*cri.PodSandbox, within time.Duration) error {
+	for _, pod := range sandboxes {
 		list, err := env.CRI.Containers(ctx, pod.GetId())
 		if err != nil {
 			return err

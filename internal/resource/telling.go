@@ -10,52 +10,52 @@ import (
 )
 
 // maxRelevantLines is the number of log lines shown for a program that exited.
-const saidLines = 3
+const maxRelevantLines = 3
 
 // maxLineLength is the number of bytes shown per log line. Kubernetes components write lines of several thousand bytes.
-const maxTelling = 300
+const maxLineLength = 300
 
 // weight ranks how well a log line explains why a program exited.
 type weight int
 
 const (
-	tellsNothing weight = iota // help text, stack traces, informational messages, systemd's own messages
-	tellsLittle                // plain output, or an unknown log format
-	tellsWarning               // a warning that includes an error
-	tellsError                 // an error that the program may have survived
-	tellsEnd                   // a fatal error
+	weightNone    weight = iota // help text, stack traces, informational messages, systemd's own messages
+	weightPlain                 // plain output, or an unknown log format
+	weightWarning               // a warning that includes an error
+	weightError                 // an error that the program may have survived
+	weightFatal                 // a fatal error
 )
 
 // RelevantLines returns the few lines of a program's last output that explain why it exited. The lines keep their
 // order, and duplicates, timestamps and source locations are removed. If no line explains the exit, it returns the last
 // lines. It understands the log formats of Kubernetes components, etcd, CoreDNS, container runtimes and load balancers.
-func Telling(lines []string) []string {
+func RelevantLines(lines []string) []string {
 	var best weight
-	var said []string
-	for _, line := range unfolded(lines) {
+	var relevant []string
+	for _, line := range joinMultiline(lines) {
 		text, w := weigh(line)
 		if text == "" || w < best {
 			continue
 		}
 		if w > best {
-			best, said = w, nil
+			best, relevant = w, nil
 		}
 		// A crash-looping program logs the same line each time.
-		said = append(slices.DeleteFunc(said, func(s string) bool { return s == text }), text)
+		relevant = append(slices.DeleteFunc(relevant, func(s string) bool { return s == text }), text)
 	}
-	if best == tellsNothing { // fall back to the last lines
-		said = nil
+	if best == weightNone { // fall back to the last lines
+		relevant = nil
 		for _, line := range lines {
 			if line = strings.TrimSpace(line); line != "" {
-				said = append(said, line)
+				relevant = append(relevant, line)
 			}
 		}
 	}
-	said = said[max(0, len(said)-saidLines):]
-	for i, s := range said {
-		said[i] = cutText(withoutTokens(s), maxTelling)
+	relevant = relevant[max(0, len(relevant)-maxRelevantLines):]
+	for i, s := range relevant {
+		relevant[i] = cutText(withoutTokens(s), maxLineLength)
 	}
-	return said
+	return relevant
 }
 
 // cutText truncates text to a number of bytes, and appends an ellipsis if it was longer.
@@ -67,7 +67,7 @@ func cutText(text string, most int) string {
 }
 
 // joinMultiline joins klog's multi-line values, which are indented between "err=<" and ">".
-func unfolded(lines []string) []string {
+func joinMultiline(lines []string) []string {
 	var all []string
 	open := false
 	for _, line := range lines {
@@ -88,14 +88,14 @@ func unfolded(lines []string) []string {
 }
 
 // logFormats holds the patterns that match log lines.
-type logs struct {
+type logFormats struct {
 	klog, quotedMessage, logfmt, field, bracket *regexp.Regexp
 	// fatal and irrelevant lines in unstructured output
 	final, quiet *regexp.Regexp
 }
 
-var logLooks = sync.OnceValue(func() logs {
-	return logs{
+var logPatterns = sync.OnceValue(func() logFormats {
+	return logFormats{
 		// E1220 10:19:45.000000       1 run.go:72] "command failed" err="…"
 		klog:          regexp.MustCompile(`^([IWEF])\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [^\]]+\] ?(.*)$`),
 		quotedMessage: regexp.MustCompile(`^("(?:[^"\\]|\\.)*")(.*)$`),
@@ -112,60 +112,60 @@ var logLooks = sync.OnceValue(func() logs {
 
 // weigh returns the message of a log line and its weight.
 func weigh(line string) (text string, w weight) {
-	look := logLooks()
+	look := logPatterns()
 	if m := look.klog.FindStringSubmatch(line); m != nil {
 		return klogText(m[1], m[2])
 	}
 	if strings.HasPrefix(line, "{") {
 		var fields map[string]any
 		if json.Unmarshal([]byte(line), &fields) == nil {
-			return leveled(func(name string) string { s, _ := fields[name].(string); return s })
+			return structuredText(func(name string) string { s, _ := fields[name].(string); return s })
 		}
 	}
 	if look.logfmt.MatchString(line) {
-		fields := fieldsOf(line)
-		return leveled(func(name string) string { return fields[name] })
+		fields := parseFields(line)
+		return structuredText(func(name string) string { return fields[name] })
 	}
 	if m := look.bracket.FindStringSubmatch(line); m != nil {
 		return m[2], levels[strings.ToLower(m[1])]
 	}
 	switch {
 	case look.final.MatchString(line):
-		return strings.TrimPrefix(line, "Error: "), tellsEnd
+		return strings.TrimPrefix(line, "Error: "), weightFatal
 	case look.quiet.MatchString(line):
-		return line, tellsNothing
+		return line, weightNone
 	}
-	return line, tellsLittle
+	return line, weightPlain
 }
 
 // klogText returns the message and weight of a klog line without its header. The text is either a plain message, or a
 // quoted message followed by fields.
 func klogText(severity, text string) (string, weight) {
-	w := map[string]weight{"E": tellsError, "F": tellsEnd}[severity]
-	m := logLooks().quotedMessage.FindStringSubmatch(text)
+	w := map[string]weight{"E": weightError, "F": weightFatal}[severity]
+	m := logPatterns().quotedMessage.FindStringSubmatch(text)
 	if m == nil {
 		return text, w
 	}
 	message := unquoted(m[1])
-	err := fieldsOf(m[2])["err"]
+	err := parseFields(m[2])["err"]
 	if _, rest, several := strings.Cut(m[2], "err= "); several { // a multi-line error
 		err = rest
 	}
 	switch {
 	case message == "command failed": // the last message of k8s.io/component-base/cli
-		return err, tellsEnd
+		return err, weightFatal
 	case severity == "W" && err != "":
-		w = tellsWarning
+		w = weightWarning
 	}
 	return WithReason(message, err), w
 }
 
 // levels maps log level names to weights.
-var levels = map[string]weight{"fatal": tellsEnd, "panic": tellsEnd, "dpanic": tellsEnd, "alert": tellsEnd,
-	"emerg": tellsEnd, "error": tellsError, "err": tellsError}
+var levels = map[string]weight{"fatal": weightFatal, "panic": weightFatal, "dpanic": weightFatal, "alert": weightFatal,
+	"emerg": weightFatal, "error": weightError, "err": weightError}
 
 // structuredText returns the message and weight of a structured log line.
-func leveled(field func(string) string) (string, weight) {
+func structuredText(field func(string) string) (string, weight) {
 	message, err := field("msg"), field("error")
 	if err == "" {
 		err = field("err")
@@ -173,17 +173,17 @@ func leveled(field func(string) string) (string, weight) {
 	w := levels[strings.ToLower(field("level"))]
 	switch {
 	case message == "failed to verify flags": // etcd logs this as a warning and then exits
-		w = tellsEnd
-	case w == tellsNothing && err != "":
-		w = tellsWarning
+		w = weightFatal
+	case w == weightNone && err != "":
+		w = weightWarning
 	}
 	return WithReason(message, err), w
 }
 
 // parseFields returns the name=value and name="value" pairs in a line.
-func fieldsOf(line string) map[string]string {
+func parseFields(line string) map[string]string {
 	fields := map[string]string{}
-	for _, m := range logLooks().field.FindAllStringSubmatch(line, -1) {
+	for _, m := range logPatterns().field.FindAllStringSubmatch(line, -1) {
 		fields[m[1]] = unquoted(m[2])
 	}
 	return fields

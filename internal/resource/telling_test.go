@@ -89,7 +89,7 @@ containerd: failed to unmarshal TOML at row 2 column 9: toml: expected ']' to cl
 	} {
 		lines := strings.Split(c.said, "\n")
 		was := slices.Clone(lines)
-		if got := strings.Join(Telling(lines), " | "); got != c.want {
+		if got := strings.Join(RelevantLines(lines), " | "); got != c.want {
 			t.Errorf("%s:\n  %s\nwant:\n  %s", c.name, got, c.want)
 		}
 		if !slices.Equal(lines, was) {

@@ -89,7 +89,7 @@ func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, 
 		}
 		next.enter(m.Name, m.To, now)
 	}
-	err := next.settle()
+	err := next.updateDigests()
 	return next, err
 }
 
@@ -127,7 +127,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 		}
 	}
 	r.Keys[m.Name], r.Secrets[m.Name] = k, Secrets{Old: string(old.Key), New: secret}
-	return r.settle()
+	return r.updateDigests()
 }
 
 // First returns the record for a new cluster. Its Serial is 0 if the cluster needs no record.
@@ -149,6 +149,6 @@ func First(w Wanted, now time.Time) (Record, error) {
 	if len(r.Keys) == 0 {
 		return Record{}, nil
 	}
-	err := r.settle()
+	err := r.updateDigests()
 	return r, err
 }

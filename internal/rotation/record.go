@@ -68,7 +68,7 @@ func (r Record) successor() Record {
 }
 
 // updateDigests recomputes the file digests after a change, and adds the previous digests to Former.
-func (r *Record) settle() error {
+func (r *Record) updateDigests() error {
 	contents, err := r.Contents()
 	before := r.Files
 	r.Files = map[string]string{}
@@ -122,7 +122,7 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 		next.Secrets[Encryption] = Secrets{Old: string(old), New: s.New}
 		next.enter(Encryption, Issuing, now) // all API servers start at the same time
 	}
-	err = next.settle()
+	err = next.updateDigests()
 	return next, err
 }
 
@@ -136,6 +136,6 @@ func (r Record) Yields(digest string) (Record, error) {
 	next := r.successor()
 	next.Keys[Encryption] = Key{Generation: k.Generation, Stage: Done}
 	delete(next.Secrets, Encryption)
-	err := next.settle()
+	err := next.updateDigests()
 	return next, err
 }

@@ -89,8 +89,8 @@ func (e *execution) consider(n, because *node) {
 	case n.state == idle:
 		e.considerNoOp(n, because)
 	case n.state != waiting:
-	case e.gone[n.About]:
-		e.fail(n, &goneError{n.About})
+	case e.lostHosts[n.About]:
+		e.fail(n, &hostLostError{n.About})
 	default:
 		e.considerWork(n, because)
 	}
@@ -115,7 +115,7 @@ func (e *execution) considerNoOp(n, because *node) {
 
 func (e *execution) completeNoOp(n *node, taint *becauseError, because *node) {
 	n.state, n.taint = done, taint
-	e.over(n, true)
+	e.releaseHeldSlots(n, true)
 	for _, other := range n.blocks {
 		e.consider(other, because)
 	}
@@ -154,7 +154,7 @@ func (n *node) harmless() bool {
 
 // setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
 // on that host.
-func (e *execution) healthy(n *node, now bool) {
+func (e *execution) setHealthy(n *node, now bool) {
 	n.healthy = now && !n.Steady
 	if !n.healthy {
 		e.unready(n)

@@ -25,18 +25,18 @@ type group struct {
 // trials tracks the outcome of each step name across all groups. A change that breaks the kubelet on a control plane
 // node would also break it on workers.
 type trials struct {
-	broken map[string]map[string]*group // by step: hosts that are unhealthy after it, with their groups
-	at     map[string]map[string]int    // by step and group: number of healthy members being disrupted
-	passed map[string]bool              // by step: whether any host has recovered from it
+	broken  map[string]map[string]*group // by step: hosts that are unhealthy after it, with their groups
+	running map[string]map[string]int    // by step and group: number of healthy members being disrupted
+	passed  map[string]bool              // by step: whether any host has recovered from it
 }
 
 func newTrials() *trials {
-	return &trials{broken: map[string]map[string]*group{}, at: map[string]map[string]int{}, passed: map[string]bool{}}
+	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{}, passed: map[string]bool{}}
 }
 
 // recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other
 // hosts too, so a repeated apply must not roll it out further.
-func (t *trials) fails(step, host string, of *group) {
+func (t *trials) recordFailure(step, host string, of *group) {
 	if t.broken[step] == nil {
 		t.broken[step] = map[string]*group{}
 	}
@@ -44,11 +44,11 @@ func (t *trials) fails(step, host string, of *group) {
 }
 
 // canaryInOtherGroup reports whether a step that has not yet succeeded anywhere is running in another group.
-func (t *trials) elsewhere(step, group string) bool {
+func (t *trials) canaryInOtherGroup(step, group string) bool {
 	if t.passed[step] {
 		return false
 	}
-	for other := range t.at[step] {
+	for other := range t.running[step] {
 		if other != group {
 			return true
 		}
@@ -58,20 +58,20 @@ func (t *trials) elsewhere(step, group string) bool {
 
 // begin records that a step starts to disrupt a healthy member of a group; end undoes that.
 func (t *trials) begin(step, group string) {
-	if t.at[step] == nil {
-		t.at[step] = map[string]int{}
+	if t.running[step] == nil {
+		t.running[step] = map[string]int{}
 	}
-	t.at[step][group]++
+	t.running[step][group]++
 }
 
 func (t *trials) end(step, group string) {
-	if t.at[step][group]--; t.at[step][group] == 0 {
-		delete(t.at[step], group)
+	if t.running[step][group]--; t.running[step][group] == 0 {
+		delete(t.running[step], group)
 	}
 }
 
 // reasonUnreachable marks a member that cannot be reached. The group does not rely on it, although it may be healthy.
-const gone = ""
+const reasonUnreachable = ""
 
 // newGroup returns the initial state of a group. The list failed names the members that failed in earlier runs.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
@@ -90,7 +90,7 @@ func newGroup(g plan.Group, failed []string, all *trials) *group {
 
 // forgetRecovered clears the failure of members that failed in an earlier run but are now healthy and have no work
 // left.
-func (g *group) recovered(atWork func(host string) bool) {
+func (g *group) forgetRecovered(atWork func(host string) bool) {
 	maps.DeleteFunc(g.failed, func(host string, _ bool) bool { return g.countsOn(host) && !atWork(host) })
 }
 
@@ -98,7 +98,7 @@ func (g *group) recovered(atWork func(host string) bool) {
 // unreachable member counts as healthy here.
 func (g *group) isHealthy(host string) bool {
 	u := g.unhealthy[host]
-	return len(u) == 0 || len(u) == 1 && u[gone]
+	return len(u) == 0 || len(u) == 1 && u[reasonUnreachable]
 }
 
 // countsOn reports whether a member is known to be healthy, so that the group can rely on it while others are
@@ -132,14 +132,14 @@ func (g *group) refusal(host, step string, counted bool) string {
 	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
-		return few(broken) + " failed, so no more hosts are disrupted"
+		return listHosts(broken) + " failed, so no more hosts are disrupted"
 	case counted && tooFew != "":
 		return tooFew
 	case len(g.disrupted) >= g.AtOnce:
 		return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
 	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
 		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
-	case g.trials.elsewhere(step, g.Name):
+	case g.trials.canaryInOtherGroup(step, g.Name):
 		return "the canary host must finish this step first"
 	}
 	return ""
@@ -164,7 +164,7 @@ func (g *group) tooFew(host string) string {
 }
 
 // listHosts joins up to five host names and counts the rest.
-func few(hosts []string) string {
+func listHosts(hosts []string) string {
 	const most = 5
 	if more := len(hosts) - most; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), more)
@@ -195,7 +195,7 @@ func (g *group) end(host, step string, disrupted, success bool) {
 	}
 	if success {
 		delete(g.unhealthy[host], step)
-		delete(g.unhealthy[host], gone)
+		delete(g.unhealthy[host], reasonUnreachable)
 		delete(g.trials.broken[step], host)
 		if len(g.unhealthy[host]) == 0 {
 			delete(g.failed, host) // the failure from an earlier run is resolved
@@ -207,6 +207,6 @@ func (g *group) end(host, step string, disrupted, success bool) {
 	g.markUnhealthy(host, step)
 	if disrupted {
 		g.failed[host] = true
-		g.trials.fails(step, host, g)
+		g.trials.recordFailure(step, host, g)
 	}
 }

@@ -22,7 +22,7 @@ const (
 
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
 // healthy before the step disrupted it, the probes must keep passing for a while.
-func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
+func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 	probes := slices.Concat(n.Ensures, n.Restores)
 	if len(probes) == 0 {
 		return nil
@@ -38,7 +38,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, within+lasting, errUnhealthy)
 	defer cancel()
-	pause, said, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
+	pause, lastReason, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
 	var since time.Time // start of the current run of passing probes
 	for {
 		unhealthy, err := h.Check(ctx, probes)
@@ -46,24 +46,24 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 		switch {
 		case !healthy && !since.IsZero():
 			since = time.Time{}
-			e.ended <- ending{node: n, unhealthy: true}
+			e.updates <- stepUpdate{node: n, unhealthy: true}
 		case !healthy:
 		case lasting == 0, !since.IsZero() && time.Since(since) >= lasting:
 			return nil
 		case since.IsZero():
 			since = time.Now()
-			e.ended <- ending{node: n, healthy: true}
+			e.updates <- stepUpdate{node: n, healthy: true}
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 				Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", lasting)})
 		}
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
-		if why := describe(unhealthy); why != "" && why != said {
-			said = why
+		if why := describe(unhealthy); why != "" && why != lastReason {
+			lastReason = why
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
-		if fixes := fixesOf(probes, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
+		if fixes := remediations(probes, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
 			patience = time.Time{}
 			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: fixes}, e.progress(n)); err != nil {
 				return err
@@ -79,11 +79,11 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 			return errInterrupted
 		case <-ctx.Done():
 			timer.Stop()
-			if errors.Is(context.Cause(ctx), errUnhealthy) && said == "" {
+			if errors.Is(context.Cause(ctx), errUnhealthy) && lastReason == "" {
 				return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
 			}
 			if errors.Is(context.Cause(ctx), errUnhealthy) {
-				return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s", within, said)
+				return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s", within, lastReason)
 			}
 			return ctx.Err()
 		}
@@ -93,7 +93,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 var errUnhealthy = errors.New("health check timed out")
 
 // remediations returns the resources that can repair the failing probes.
-func fixesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
+func remediations(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
 	var fixes []resource.Resource
 	for _, p := range probes {
 		if c, ok := p.(resource.Remediable); ok && unhealthy[p.ID().String()] != "" {

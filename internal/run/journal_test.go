@@ -23,7 +23,7 @@ func at(seconds float64, v event.Event) event.Event {
 }
 
 // sampleRun holds the events of a run in which step a runs on m1 and m2 in parallel, and then step b fails on m1.
-var life = []event.Event{
+var sampleRun = []event.Event{
 	at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 	at(1, event.Event{Kind: event.HostConnected, Host: "m1"}),
 	at(1, event.Event{Kind: event.HostConnected, Host: "m2"}),
@@ -51,12 +51,12 @@ func TestJournal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range life {
+	for _, v := range sampleRun {
 		j.Record(v)
 		j.Record(at(0, event.Event{Kind: event.ResourceProgress, Message: "12 %"}))
 	}
 	// The events must be readable before Close, in case the run is killed.
-	if got, err := run.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, life) {
+	if got, err := run.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, sampleRun) {
 		t.Errorf("ReadRun before Close = %+v, %v", got, err)
 	}
 	if err := j.Close(); err != nil {
@@ -85,7 +85,7 @@ func TestJournal(t *testing.T) {
 
 func TestDamagedJournal(t *testing.T) {
 	dir := t.TempDir()
-	line, err := json.Marshal(life[0])
+	line, err := json.Marshal(sampleRun[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestDamagedJournal(t *testing.T) {
 }
 
 func TestReport(t *testing.T) {
-	r := run.MakeReport(life)
+	r := run.MakeReport(sampleRun)
 	if r.What != "apply prod" || r.Outcome != "failed" || r.Elapsed != 9500*time.Millisecond || r.Rounds != 1 ||
 		r.Hosts != 2 || r.Done != 2 || r.Failed != 1 || r.Skipped != 1 {
 		t.Errorf("%+v", r)
@@ -169,12 +169,12 @@ func TestReportOfRounds(t *testing.T) {
 func TestOutcomes(t *testing.T) {
 	done, interrupted := event.Event{Kind: event.RunDone}, event.Event{Kind: event.RunInterrupted}
 	for want, events := range map[string][]event.Event{
-		"unfinished": life[:3],
-		"done":       {life[0], at(1, done)},
-		"failed":     life,
-		"declined": {life[0], at(1, event.Event{Kind: event.RunDeclined}),
+		"unfinished": sampleRun[:3],
+		"done":       {sampleRun[0], at(1, done)},
+		"failed":     sampleRun,
+		"declined": {sampleRun[0], at(1, event.Event{Kind: event.RunDeclined}),
 			at(2, event.Event{Kind: event.RunDone, Error: "nothing was changed"})},
-		"interrupted": {life[0], at(1, interrupted), at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
+		"interrupted": {sampleRun[0], at(1, interrupted), at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
 	} {
 		if r := run.MakeReport(events); r.Outcome != want {
 			t.Errorf("%s, want %s", r.Outcome, want)

@@ -83,7 +83,7 @@ func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting fun
 // tryLock locks a majority of the hosts, or none of them.
 func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyError, error) {
 	var held []CoreHost
-	giveBack := func() {
+	release := func() {
 		for _, k := range held {
 			_ = k.Host.Unlock(ctx) // a closed connection has already released the lock
 		}
@@ -98,19 +98,19 @@ func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyEr
 		var lost *agent.LostError
 		switch {
 		case busy != nil:
-			giveBack()
+			release()
 			return &BusyError{k.Name, *busy}, nil
 		case errors.As(err, &lost):
 			unreachable = append(unreachable, err)
 		case err != nil:
-			giveBack()
+			release()
 			return nil, err
 		default:
 			held = append(held, k)
 		}
 	}
 	if 2*len(held) <= len(lockHosts) {
-		giveBack()
+		release()
 		return nil, &FewLocksError{len(lockHosts), len(held), errors.Join(unreachable...)}
 	}
 	return nil, nil

@@ -52,9 +52,9 @@ func TestFailurePropagates(t *testing.T) {
 					t.Errorf("%+v, %v: %q", r, err, l.log)
 				}
 				if c.runs {
-					same(t, "skipped", failures(r.Skipped))
+					checkLines(t, "skipped", failures(r.Skipped))
 				} else {
-					same(t, "skipped", failures(r.Skipped), "m2 last: m1 first failed")
+					checkLines(t, "skipped", failures(r.Skipped), "m2 last: m1 first failed")
 				}
 			})
 		})
@@ -94,7 +94,7 @@ func TestCycleAfterAFailure(t *testing.T) {
 		if err != nil || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "skipped", failures(r.Skipped), "m2 a: m1 a failed", "m3 b: m1 a failed")
+		checkLines(t, "skipped", failures(r.Skipped), "m2 a: m1 a failed", "m3 b: m1 a failed")
 	})
 }
 

@@ -120,13 +120,13 @@ type node struct {
 	// admitted reports whether the gate let the step start.
 	admitted bool
 	// reportedByPlan is true if the plan already reported this failure for the whole host.
-	known bool
+	reportedByPlan bool
 	// applied holds the resources that the step has changed, and progressed reports whether a new one was added since
 	// the connection was last lost. Only the step's goroutine uses them while it runs.
-	did   map[resource.ID]bool
-	moved bool
+	applied    map[resource.ID]bool
+	progressed bool
 	// cancel aborts the step while it runs.
-	cut context.CancelCauseFunc
+	cancel context.CancelCauseFunc
 	// disrupts reports whether the step disrupts a group member that was healthy before.
 	disrupts bool
 	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
@@ -144,23 +144,23 @@ type node struct {
 func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()) }
 
 type execution struct {
-	o      Options
-	nodes  map[plan.StepID]*node
-	order  []*node
-	groups map[string]*group
-	leader leader
-	gate   gate
-	gone   map[string]bool // hosts that were lost and are no longer retried
-	ready  []*node
-	result Result
+	o         Options
+	nodes     map[plan.StepID]*node
+	order     []*node
+	groups    map[string]*group
+	leader    leader
+	gate      gate
+	lostHosts map[string]bool // hosts that were lost and are no longer retried
+	ready     []*node
+	result    Result
 
-	ended    chan ending
+	updates  chan stepUpdate
 	stopping bool
 
 	// connecting is canceled when the run is interrupted, which aborts any wait for a connection or a lock.
-	connecting context.Context
-	connected  context.CancelFunc
-	owned      sync.WaitGroup
+	connecting     context.Context
+	stopConnecting context.CancelFunc
+	goroutines     sync.WaitGroup
 
 	mu    sync.Mutex
 	hosts map[string]Host // hosts on which a step is running or has run
@@ -168,7 +168,7 @@ type execution struct {
 
 // stepUpdate is a message from a step's goroutine to the scheduler. Unless one of the flags is set, it means that the
 // step has ended.
-type ending struct {
+type stepUpdate struct {
 	node *node
 	err  error
 	// lost means that the step is still running, but its host is unreachable at the moment.
@@ -218,24 +218,24 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 }
 
 func newExecution(p *plan.Plan, o Options) *execution {
-	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, gone: map[string]bool{},
-		gate: gate{services: map[string]*service{}}, ended: make(chan ending)}
+	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
+		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate)}
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
 	}
 	blocked := p.BlockedHosts()
 	for _, s := range p.Graph {
-		n := &node{Step: s, state: idle, did: map[resource.ID]bool{}}
+		n := &node{Step: s, state: idle, applied: map[resource.ID]bool{}}
 		c := changes[s.StepID]
 		why, missing := p.Missing[s.Host]
 		switch {
 		case missing:
-			n.state, n.known, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
+			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
-			n.state, n.known, n.err = failed, true, errors.New(blocked[""])
+			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
 		case blocked[s.Host] != "" && c != nil && c.Work():
-			n.state, n.known, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
+			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:
 			n.state, n.err = failed, fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
@@ -262,7 +262,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		e.groups[g.Name] = newGroup(g, o.Broken[g.Name], trials)
 	}
 	for host := range p.Missing {
-		e.lost(host)
+		e.markUnreachable(host)
 	}
 	left := map[string]bool{} // group members that have work left
 	for _, n := range e.order {
@@ -272,7 +272,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			g.markUnhealthy(n.Member(), n.trial())
 		}
 		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
-			trials.fails(n.trial(), n.Member(), g)
+			trials.recordFailure(n.trial(), n.Member(), g)
 		}
 	}
 	for _, n := range e.order {
@@ -296,22 +296,22 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		}
 	}
 	for _, g := range e.groups {
-		g.recovered(func(host string) bool { return left[host] })
+		g.forgetRecovered(func(host string) bool { return left[host] })
 	}
 	e.leader = newLeader(e.order)
 	return e
 }
 
 // markUnreachable records that a host is unreachable, so that none of its groups relies on it.
-func (e *execution) lost(host string) {
+func (e *execution) markUnreachable(host string) {
 	for _, g := range e.groups {
-		g.markUnhealthy(host, gone)
+		g.markUnhealthy(host, reasonUnreachable)
 	}
 }
 
 func (e *execution) run(ctx context.Context) error {
 	for _, n := range e.order {
-		if n.state == failed && !n.known {
+		if n.state == failed && !n.reportedByPlan {
 			e.fail(n, n.err)
 		}
 	}
@@ -319,47 +319,47 @@ func (e *execution) run(ctx context.Context) error {
 		e.consider(n, nil)
 	}
 	interrupt := e.o.Interrupt
-	inHand := 0
+	active := 0
 	changed := true            // whether anything changed since the last call of Options.Waits
 	var again <-chan time.Time // fires when Options.Waits may be called again
 	e.hosts = map[string]Host{}
-	e.connecting, e.connected = context.WithCancel(ctx)
-	defer e.owned.Wait()
-	defer e.connected()
+	e.connecting, e.stopConnecting = context.WithCancel(ctx)
+	defer e.goroutines.Wait()
+	defer e.stopConnecting()
 	for {
 		if !e.stopping {
-			for inHand < e.o.Parallel {
+			for active < e.o.Parallel {
 				n := e.next()
 				if n == nil {
 					break
 				}
 				if n.resumed() {
-					e.end(ending{node: n})
+					e.end(stepUpdate{node: n})
 					continue
 				}
-				inHand++
+				active++
 				n.state = running
 				e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
 				ctx, cut := context.WithCancelCause(ctx)
-				n.cut = cut
-				e.owned.Go(func() {
+				n.cancel = cut
+				e.goroutines.Go(func() {
 					defer cut(nil)
 					err := e.step(ctx, n)
-					if gone, ok := errors.AsType[*goneError](context.Cause(ctx)); ok && err != nil {
+					if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
 						err = gone
 					}
-					e.ended <- ending{node: n, err: err}
+					e.updates <- stepUpdate{node: n, err: err}
 				})
 			}
 		}
-		if inHand == 0 {
-			if e.stopping || ctx.Err() != nil || !e.holdBack() {
+		if active == 0 {
+			if e.stopping || ctx.Err() != nil || !e.resolveStall() {
 				break
 			}
 			continue
 		}
 		if e.o.Waits != nil && changed && again == nil {
-			e.o.Waits(e.waits(inHand))
+			e.o.Waits(e.waits(active))
 			changed, again = false, time.After(waitsEvery)
 		}
 		select {
@@ -369,18 +369,18 @@ func (e *execution) run(ctx context.Context) error {
 			interrupt = nil
 			e.interrupted()
 			changed = true
-		case end := <-e.ended:
+		case end := <-e.updates:
 			if end.lost {
-				e.healthy(end.node, false)
-				e.lost(end.node.Host)
+				e.setHealthy(end.node, false)
+				e.markUnreachable(end.node.Host)
 				continue
 			}
 			if end.healthy || end.unhealthy {
-				e.healthy(end.node, end.healthy)
+				e.setHealthy(end.node, end.healthy)
 				changed = true
 				continue
 			}
-			inHand--
+			active--
 			e.end(end)
 			changed = true
 		}
@@ -397,7 +397,7 @@ func (e *execution) run(ctx context.Context) error {
 // resolveStall handles the case that no step is running and the groups refuse all ready steps. It drops the leader-last
 // order or, failing that, skips the refused steps. Repairs queued behind them may then proceed, and the next round
 // retries the refused steps. It reports whether anything changed.
-func (e *execution) holdBack() bool {
+func (e *execution) resolveStall() bool {
 	if e.leader.drop() {
 		return true
 	}
@@ -444,18 +444,18 @@ func (e *execution) interrupted() {
 	}
 	e.stopping = true
 	e.event(event.Event{Kind: event.RunInterrupted, Message: InterruptedMessage})
-	e.connected()
-	inHand := map[string]bool{}
+	e.stopConnecting()
+	active := map[string]bool{}
 	for _, n := range e.order {
 		if n.state == running {
-			inHand[n.Host] = true
+			active[n.Host] = true
 		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for name, h := range e.hosts {
-		if inHand[name] {
-			e.owned.Go(h.Finish) // may block for a long time if the host is unreachable
+		if active[name] {
+			e.goroutines.Go(h.Finish) // may block for a long time if the host is unreachable
 		}
 	}
 }
@@ -474,7 +474,7 @@ type becauseError struct{ failed *node }
 
 func (b *becauseError) Error() string {
 	switch {
-	case b.failed.known, b.failed.state == skipped:
+	case b.failed.reportedByPlan, b.failed.state == skipped:
 		return b.failed.err.Error()
 	case errors.Is(b.failed.err, ErrUnknown):
 		return fmt.Sprintf("step %q could not be observed on %s", plan.DisplayName(b.failed.Name), b.failed.Host)
@@ -485,39 +485,39 @@ func (b *becauseError) Error() string {
 func (b *becauseError) Unwrap() error { return b.failed.err }
 
 // hostLostError is the error of a step that waits for a host with which the run has lost contact.
-type goneError struct{ host string }
+type hostLostError struct{ host string }
 
-func (g *goneError) Error() string { return g.host + " " + ErrHostLost.Error() }
+func (g *hostLostError) Error() string { return g.host + " " + ErrHostLost.Error() }
 
-func (g *goneError) Unwrap() error { return ErrHostLost }
+func (g *hostLostError) Unwrap() error { return ErrHostLost }
 
 // giveUp fails all steps that wait for a host that stays unreachable.
 func (e *execution) giveUp(host string) {
-	if e.gone[host] {
+	if e.lostHosts[host] {
 		return
 	}
-	e.gone[host] = true
+	e.lostHosts[host] = true
 	for _, n := range e.order {
 		if n.About != host {
 			continue
 		}
 		switch n.state {
 		case running:
-			n.cut(&goneError{host})
+			n.cancel(&hostLostError{host})
 		case ready:
 			e.ready = slices.DeleteFunc(e.ready, func(other *node) bool { return other == n })
-			e.fail(n, &goneError{host})
+			e.fail(n, &hostLostError{host})
 		case waiting:
-			e.fail(n, &goneError{host})
+			e.fail(n, &hostLostError{host})
 		}
 	}
 }
 
-func (e *execution) end(end ending) {
+func (e *execution) end(end stepUpdate) {
 	n := end.node
 	lost, _ := errors.AsType[*agent.LostError](end.err)
 	if lost != nil {
-		e.lost(n.Host)
+		e.markUnreachable(n.Host)
 	}
 	switch {
 	case errors.Is(end.err, ErrUnsafe) && !n.admitted:
@@ -530,7 +530,7 @@ func (e *execution) end(end ending) {
 	switch {
 	case end.err == nil:
 		n.state = done
-		e.over(n, true)
+		e.releaseHeldSlots(n, true)
 		if !n.resumed() {
 			e.result.Done++
 		}
@@ -552,7 +552,7 @@ func (e *execution) end(end ending) {
 func (e *execution) fail(n *node, err error) {
 	e.unready(n)
 	n.state, n.err = failed, err
-	e.over(n, false)
+	e.releaseHeldSlots(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})
 	if errors.Is(err, ErrUnknown) {
 		// Nothing was attempted, so the step counts as skipped. Whatever did not respond usually does once the other
@@ -568,7 +568,7 @@ func (e *execution) fail(n *node, err error) {
 
 func (e *execution) skip(n *node, why error) {
 	n.state, n.err = skipped, why
-	e.over(n, false)
+	e.releaseHeldSlots(n, false)
 	e.result.Skipped = append(e.result.Skipped, Failure{n.StepID, why})
 	e.event(event.Event{Kind: event.StepSkipped, Host: n.Host, Step: n.Name, Message: why.Error()})
 	for _, other := range n.blocks {

@@ -47,7 +47,7 @@ type lab struct {
 	mu      sync.Mutex
 	start   time.Time
 	log     []string // lines such as "3 begin m1 a", each starting with its time in seconds
-	inHand  map[string]bool
+	busy    map[string]bool
 	most    int // maximum number of hosts worked on at once
 	removed []resource.ID
 	failed  []string // steps with a StepFailed event, such as "m1 a"
@@ -79,7 +79,7 @@ func after(ids ...plan.StepID) []plan.Condition { return []plan.Condition{plan.A
 // run executes the plan. It must be called in a synctest bubble.
 func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	t.Helper()
-	l.start, l.inHand, l.finish = time.Now(), map[string]bool{}, map[string]chan struct{}{}
+	l.start, l.busy, l.finish = time.Now(), map[string]bool{}, map[string]chan struct{}{}
 	hosts := map[string]bool{}
 	for _, s := range l.steps {
 		hosts[s.Host] = true
@@ -136,7 +136,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	return r, err
 }
 
-func (l *lab) say(what string, s plan.StepID) {
+func (l *lab) record(what string, s plan.StepID) {
 	l.log = append(l.log, fmt.Sprintf("%d %s %s", int(time.Since(l.start).Seconds()), what, s))
 }
 
@@ -161,9 +161,9 @@ type host struct {
 func (h *host) Apply(ctx context.Context, s plan.Step, progress func(agent.Progress)) error {
 	l := h.l
 	l.mu.Lock()
-	l.say("begin", s.StepID)
-	l.inHand[h.name] = true
-	l.most = max(l.most, len(l.inHand))
+	l.record("begin", s.StepID)
+	l.busy[h.name] = true
+	l.most = max(l.most, len(l.busy))
 	l.mu.Unlock()
 	did := file
 	progress(agent.Progress{Resource: did, Phase: agent.Begin})
@@ -181,8 +181,8 @@ func (h *host) Apply(ctx context.Context, s plan.Step, progress func(agent.Progr
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.inHand, h.name)
-	l.say("end", s.StepID)
+	delete(l.busy, h.name)
+	l.record("end", s.StepID)
 	select {
 	case <-h.finish:
 		return context.Canceled
@@ -201,7 +201,7 @@ func (h *host) Remove(_ context.Context, ids []resource.ID, _ func(agent.Progres
 func (h *host) Reset(context.Context, func(agent.Progress)) error {
 	h.l.mu.Lock()
 	defer h.l.mu.Unlock()
-	h.l.say("reset", id(h.name, ""))
+	h.l.record("reset", id(h.name, ""))
 	return nil
 }
 
@@ -229,7 +229,7 @@ func failures(list []run.Failure) []string {
 	return all
 }
 
-func same(t *testing.T, what string, got []string, want ...string) {
+func checkLines(t *testing.T, what string, got []string, want ...string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s:\n  %s\nwant:\n  %s", what, strings.Join(got, "\n  "), strings.Join(want, "\n  "))
@@ -319,8 +319,8 @@ func TestSkipped(t *testing.T) {
 		if err != nil || r.Done != 2 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "failed", failures(r.Failed), "m1 broken: the disk is full")
-		same(t, "skipped", failures(r.Skipped),
+		checkLines(t, "failed", failures(r.Failed), "m1 broken: the disk is full")
+		checkLines(t, "skipped", failures(r.Skipped),
 			"m1 last: m1 broken failed",
 			"m1 next: m1 broken failed",
 			"m2 both: m1 broken failed")
@@ -352,12 +352,12 @@ func TestNotBegun(t *testing.T) {
 		if err != nil || r.Done != 1 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
+		checkLines(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
 			"m3 unknown: file /a: what is there could not be found out: input/output error")
 		// a step with an unknown resource is reported as skipped
-		same(t, "StepFailed events", l.failed, "m3 blocked")
-		same(t, "skipped", failures(r.Skipped),
+		checkLines(t, "StepFailed events", l.failed, "m3 blocked")
+		checkLines(t, "skipped", failures(r.Skipped),
 			"m3 b: m1 is not there: no route to host", "m3 c: m2 cannot be worked on: its clock is off")
 		if !errors.Is(r.Failed[0].Err, run.ErrUnknown) && !errors.Is(r.Failed[1].Err, run.ErrUnknown) {
 			t.Error("no failure wraps ErrUnknown")
@@ -398,9 +398,9 @@ func TestHostGivenUp(t *testing.T) {
 			t.Errorf("it took %d s, want 10 s: %q", seconds, l.log)
 		}
 		lost := (&agent.LostError{Host: "m1", Err: errors.New("no route to host")}).Error()
-		same(t, "failed", failures(r.Failed), "m1 etcd: "+lost+" (tried 3 times)", "m2 begun: m1 was lost",
+		checkLines(t, "failed", failures(r.Failed), "m1 etcd: "+lost+" (tried 3 times)", "m2 begun: m1 was lost",
 			"m2 waits: m1 was lost")
-		same(t, "skipped", failures(r.Skipped), "m2 builds on it: m2 begun failed")
+		checkLines(t, "skipped", failures(r.Skipped), "m2 builds on it: m2 begun failed")
 	})
 }
 
@@ -471,7 +471,7 @@ func TestHeldBack(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		const why = "m1 failed, so no further one is disrupted"
-		same(t, "skipped", failures(r.Skipped), "m2 next: "+why, "m2 restart: "+why)
+		checkLines(t, "skipped", failures(r.Skipped), "m2 next: "+why, "m2 restart: "+why)
 	})
 }
 
@@ -619,9 +619,9 @@ func TestHealthyForAWhile(t *testing.T) {
 		if err != nil || r.Done != 0 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "failed", failures(r.Failed),
+		checkLines(t, "failed", failures(r.Failed),
 			"m1 restart: all is in place, but after 3m0s it is unhealthy: scheduler: unknown flag: --no-such-flag")
-		same(t, "skipped", failures(r.Skipped), "m2 restart: m1 failed, so no further one is disrupted",
+		checkLines(t, "skipped", failures(r.Skipped), "m2 restart: m1 failed, so no further one is disrupted",
 			"m3 restart: m1 failed, so no further one is disrupted")
 		if !slices.Equal(r.Broken["members"], []string{"m1"}) {
 			t.Errorf("Broken = %v, want m1", r.Broken)
@@ -955,9 +955,9 @@ func TestRetries(t *testing.T) {
 					t.Errorf("after %d s: %v", seconds, err)
 				}
 				if c.want == "" {
-					same(t, "failed", failures(r.Failed))
+					checkLines(t, "failed", failures(r.Failed))
 				} else {
-					same(t, "failed", failures(r.Failed), c.want)
+					checkLines(t, "failed", failures(r.Failed), c.want)
 				}
 			})
 		})
@@ -996,12 +996,12 @@ func TestEnsures(t *testing.T) {
 					t.Errorf("%v, %q", err, l.log)
 				}
 				if c.want == "" {
-					same(t, "failed", failures(r.Failed))
+					checkLines(t, "failed", failures(r.Failed))
 					if got := l.at("begin m1 next"); got < c.seconds || got > c.seconds+1 {
 						t.Errorf("the dependent step started after %d s, want %d s", got, c.seconds)
 					}
 				} else {
-					same(t, "failed", failures(r.Failed), c.want)
+					checkLines(t, "failed", failures(r.Failed), c.want)
 					if len(r.Skipped) != 1 || int(time.Since(l.start).Seconds()) != c.seconds {
 						t.Errorf("after %v: %+v", time.Since(l.start), r)
 					}
@@ -1122,7 +1122,7 @@ func TestCure(t *testing.T) {
 				if c.failed != "" {
 					want = []string{c.failed}
 				}
-				same(t, "failed", failures(r.Failed), want...)
+				checkLines(t, "failed", failures(r.Failed), want...)
 				if took := int(time.Since(start).Seconds()); begins != c.begins || took < c.ends-2 || took > c.ends+2 {
 					t.Errorf("applied %d times, ended after %d s", begins, took)
 				}
@@ -1144,7 +1144,7 @@ func TestHangingCheck(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-		same(t, "failed", failures(r.Failed),
+		checkLines(t, "failed", failures(r.Failed),
 			"m1 a: all is in place, but whether it is healthy could not be found out within 3m0s: the check did not "+
 				"come to an end")
 	})

@@ -111,7 +111,7 @@ func (n *node) returnSlots() {
 }
 
 // releaseHeldSlots releases the slots of finished steps whose disruption lasts until n has ended.
-func (e *execution) over(n *node, success bool) {
+func (e *execution) releaseHeldSlots(n *node, success bool) {
 	for _, before := range n.ends {
 		before.releaseSlots(success)
 	}

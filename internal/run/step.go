@@ -39,13 +39,13 @@ func (e *execution) step(ctx context.Context, n *node) error {
 		}
 		if _, ok := errors.AsType[*agent.LostError](err); ok {
 			transient = time.Time{}
-			if n.moved { // the step made progress, so the connection is flaky but the host is alive
-				n.moved, lost, pause = false, 0, shortestRetry
+			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
+				n.progressed, lost, pause = false, 0, shortestRetry
 			}
 			if lost++; lost == e.o.Attempts {
 				return fmt.Errorf("%w (after %d attempts)", err, lost)
 			}
-			e.ended <- ending{node: n, lost: true}
+			e.updates <- stepUpdate{node: n, lost: true}
 		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
 			if transient.IsZero() {
 				transient, pause = time.Now(), shortestRetry
@@ -117,7 +117,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 			return err
 		}
 	}
-	return e.healthyNow(ctx, h, n)
+	return e.waitHealthy(ctx, h, n)
 }
 
 // progress returns a callback that turns an agent's progress reports for a step into events.
@@ -136,8 +136,8 @@ func (e *execution) progress(n *node) func(agent.Progress) {
 				return // the resource was already up to date
 			}
 			v.Kind, v.Elapsed = event.ResourceDone, time.Since(begun[p.Resource])
-			n.moved = n.moved || !n.did[p.Resource] // changing the same resource again is not progress
-			n.did[p.Resource] = true
+			n.progressed = n.progressed || !n.applied[p.Resource] // changing the same resource again is not progress
+			n.applied[p.Resource] = true
 		}
 		e.event(v)
 	}

@@ -47,8 +47,8 @@ type HostTimeline struct {
 	// Skipped holds the events of the host's skipped steps, with their reasons.
 	Skipped []event.Event
 
-	inHand int           // number of running steps
-	since  time.Duration // when the latest step ended
+	running int           // number of running steps
+	since   time.Duration // when the latest step ended
 }
 
 // State is the outcome of a span.
@@ -111,7 +111,7 @@ type Idle struct {
 
 // startLatency is the longest normal delay between a step's prerequisites finishing and the step starting. A longer
 // delay means that the step waited for a disruption slot.
-const soon = 100 * time.Millisecond
+const startLatency = 100 * time.Millisecond
 
 // MakeTimeline builds the timeline of a run from its events.
 func MakeTimeline(events []event.Event) *Timeline {
@@ -121,7 +121,7 @@ func MakeTimeline(events []event.Event) *Timeline {
 	}
 	t.Started = events[0].Time
 	t.Elapsed = events[len(events)-1].Time.Sub(t.Started)
-	g := &gathering{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{}, now: newRound(0)}
+	g := &timelineBuilder{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{}, current: newRound(0)}
 	for _, v := range events {
 		g.event(v)
 	}
@@ -130,13 +130,13 @@ func MakeTimeline(events []event.Event) *Timeline {
 }
 
 // timelineBuilder builds a Timeline from a sequence of events.
-type gathering struct {
+type timelineBuilder struct {
 	*Timeline
 	hosts      map[string]*HostTimeline
 	connecting map[string]*Span // open connection attempts, by host
 	locked     bool             // the run holds its locks, so any further lock wait belongs to a step
 	waiting    bool             // whether the last element of Locks is still open
-	now        *round
+	current    *round
 }
 
 // round holds the spans of the current round.
@@ -161,7 +161,7 @@ func (r *round) path() []*Span {
 	return path
 }
 
-func (g *gathering) host(name string) *HostTimeline {
+func (g *timelineBuilder) host(name string) *HostTimeline {
 	h := g.hosts[name]
 	if h == nil {
 		h = &HostTimeline{Name: name}
@@ -171,10 +171,10 @@ func (g *gathering) host(name string) *HostTimeline {
 	return h
 }
 
-func (g *gathering) event(v event.Event) {
+func (g *timelineBuilder) event(v event.Event) {
 	at := v.Time.Sub(g.Started)
 	key := v.Host + " " + v.Step
-	step := g.now.steps[key]
+	step := g.current.steps[key]
 	switch v.Kind {
 	case event.RunStarted:
 		g.What = v.Message
@@ -190,7 +190,7 @@ func (g *gathering) event(v event.Event) {
 		g.endLockWait(at)
 		g.endRound(at)
 		g.Rounds = append(g.Rounds, at)
-		g.now = newRound(at)
+		g.current = newRound(at)
 	case event.StepStarted:
 		g.begin(v, at)
 	case event.StepWaiting:
@@ -231,7 +231,7 @@ func (g *gathering) event(v event.Event) {
 }
 
 // connection records an event about a host's connection.
-func (g *gathering) connection(v event.Event, at time.Duration) {
+func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 	h := g.host(v.Host)
 	if v.Kind == event.HostLost {
 		h.Lost = append(h.Lost, at)
@@ -259,7 +259,7 @@ func (g *gathering) connection(v event.Event, at time.Duration) {
 
 // lockWaiting records a wait for a lock. The wait belongs to the run until it holds its locks, and to the host's
 // running steps after that.
-func (g *gathering) lockWaiting(v event.Event, at time.Duration) {
+func (g *timelineBuilder) lockWaiting(v event.Event, at time.Duration) {
 	if g.locked {
 		for _, s := range g.host(v.Host).Steps {
 			if s.State == Unfinished {
@@ -273,7 +273,7 @@ func (g *gathering) lockWaiting(v event.Event, at time.Duration) {
 	g.waiting = true
 }
 
-func (g *gathering) endLockWait(at time.Duration) {
+func (g *timelineBuilder) endLockWait(at time.Duration) {
 	if g.waiting {
 		last := &g.Locks[len(g.Locks)-1]
 		last.Elapsed = at - last.Begin
@@ -282,31 +282,31 @@ func (g *gathering) endLockWait(at time.Duration) {
 }
 
 // begin records the start of a step, and which step it waited for last.
-func (g *gathering) begin(v event.Event, at time.Duration) {
-	s := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.now.steps[v.After]}
-	could := g.now.begin
+func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
+	s := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.current.steps[v.After]}
+	could := g.current.begin
 	if s.before != nil {
 		could = s.before.End()
 	}
-	if at-could >= soon {
+	if at-could >= startLatency {
 		// The step was ready earlier, and started when another step released a slot.
-		s.SlotWait, s.before = at-could, g.now.latest
+		s.SlotWait, s.before = at-could, g.current.latest
 	}
 	h := g.host(v.Host)
-	if since := max(h.since, g.now.begin); h.inHand == 0 && at-since >= soon {
+	if since := max(h.since, g.current.begin); h.running == 0 && at-since >= startLatency {
 		h.Idle = append(h.Idle, Idle{Begin: since, Elapsed: at - since, Next: s})
 	}
-	h.inHand++
-	g.now.steps[v.Host+" "+v.Step] = s
+	h.running++
+	g.current.steps[v.Host+" "+v.Step] = s
 	h.Steps = append(h.Steps, s)
 }
 
 // stepEnded records the outcome of a step.
-func (g *gathering) stepEnded(v event.Event, at time.Duration) {
-	h, s := g.host(v.Host), g.now.steps[v.Host+" "+v.Step]
+func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
+	h, s := g.host(v.Host), g.current.steps[v.Host+" "+v.Step]
 	began := s != nil
 	if began {
-		h.inHand, h.since = h.inHand-1, at
+		h.running, h.since = h.running-1, at
 	} else { // the step failed without starting
 		s = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
 		h.Steps = append(h.Steps, s)
@@ -317,14 +317,14 @@ func (g *gathering) stepEnded(v event.Event, at time.Duration) {
 		s.State, s.Error = Failed, v.Error
 		g.Failures = append(g.Failures, v)
 	}
-	if began && at >= g.now.end {
-		g.now.latest, g.now.end = s, at
+	if began && at >= g.current.end {
+		g.current.latest, g.current.end = s, at
 	}
 }
 
 // endRound adds the finished round's steps to the critical path, followed by the planning phase before the next round.
-func (g *gathering) endRound(at time.Duration) {
-	g.Critical = append(g.Critical, g.now.path()...)
+func (g *timelineBuilder) endRound(at time.Duration) {
+	g.Critical = append(g.Critical, g.current.path()...)
 	what := "looking and planning again"
 	if len(g.Rounds) == 0 {
 		what = "connecting, looking and planning"
@@ -333,15 +333,15 @@ func (g *gathering) endRound(at time.Duration) {
 }
 
 // phase records a phase that lasted from the end of the last step, or the start of the run, until at.
-func (g *gathering) phase(what string, at time.Duration) {
-	s := &Span{Spent: Spent{Step: what, Begin: g.now.end, Elapsed: at - g.now.end}, State: Done}
+func (g *timelineBuilder) phase(what string, at time.Duration) {
+	s := &Span{Spent: Spent{Step: what, Begin: g.current.end, Elapsed: at - g.current.end}, State: Done}
 	g.Phases, g.Critical = append(g.Phases, s), append(g.Critical, s)
 }
 
 // end records the final phase and closes all spans that are still open.
-func (g *gathering) end() {
-	g.Critical = append(g.Critical, g.now.path()...)
-	if last := g.Elapsed - g.now.end; last >= soon && g.Outcome != "unfinished" {
+func (g *timelineBuilder) end() {
+	g.Critical = append(g.Critical, g.current.path()...)
+	if last := g.Elapsed - g.current.end; last >= startLatency && g.Outcome != "unfinished" {
 		what := "ending"
 		switch {
 		case len(g.Rounds) == 0:

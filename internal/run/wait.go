@@ -26,29 +26,29 @@ const Slot = "a slot"
 const waitsEvery = 250 * time.Millisecond
 
 // waits returns a Wait for each waiting host, in plan order. The argument active is the number of running steps.
-func (e *execution) waits(inHand int) []Wait {
-	said := map[string]bool{}
+func (e *execution) waits(active int) []Wait {
+	listed := map[string]bool{}
 	for _, n := range e.order {
 		if n.state == running {
-			said[n.Host] = true
+			listed[n.Host] = true
 		}
 	}
 	var list []Wait
 	for _, n := range e.order {
-		if said[n.Host] || n.state != waiting && n.state != ready {
+		if listed[n.Host] || n.state != waiting && n.state != ready {
 			continue
 		}
-		said[n.Host] = true
+		listed[n.Host] = true
 		w := Wait{Step: n.StepID, For: Slot}
 		switch {
 		case e.stopping:
 			w.Why = "the run was interrupted"
 		case n.state == waiting:
-			w.For, w.Of = e.lacks(n)
+			w.For, w.Of = e.pendingCondition(n)
 		case e.refusal(n) != "":
 			w.Why = e.refusal(n)
 		default:
-			w.Why = fmt.Sprintf("the limit of %d parallel steps is reached", inHand)
+			w.Why = fmt.Sprintf("the limit of %d parallel steps is reached", active)
 		}
 		list = append(list, w)
 	}
@@ -56,7 +56,7 @@ func (e *execution) waits(inHand int) []Wait {
 }
 
 // pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
-func (e *execution) lacks(n *node) (name string, of []plan.StepID) {
+func (e *execution) pendingCondition(n *node) (name string, of []plan.StepID) {
 	for _, c := range n.needs {
 		if v, _ := c.judge(c.tally(n.Host)); v != pending {
 			continue

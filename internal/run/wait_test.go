@@ -44,7 +44,7 @@ func TestWaits(t *testing.T) {
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 7 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "told", told,
+		checkLines(t, "told", told,
 			// m1 a and m4 a have started, because steps that disrupt nothing go first.
 			"0: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
 				"progress, on all hosts together; m5 a for one [m1 a m2 a]",
@@ -80,7 +80,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 		if r, err := l.run(t, context.Background()); err != nil || r.Done != 0 || !r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "told", told, "2: m1 a for a slot: the run is interrupted")
+		checkLines(t, "told", told, "2: m1 a for a slot: the run is interrupted")
 	})
 }
 

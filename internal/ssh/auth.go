@@ -77,7 +77,7 @@ func (i *identities) login(r *route) *login {
 		signer, public, err := i.readKey(file, &l.locked)
 		if public != nil {
 			named = append(named, public)
-			if s := signerOf(held, public); s != nil {
+			if s := findSigner(held, public); s != nil {
 				signer, file, err = s, file+" (via ssh-agent)", nil
 			}
 		}
@@ -97,7 +97,7 @@ func (i *identities) login(r *route) *login {
 	before := len(l.signers)
 	for _, s := range held {
 		switch public := s.PublicKey(); {
-		case signerOf(keys, public) != nil || signerOf(l.signers, public) != nil:
+		case findSigner(keys, public) != nil || findSigner(l.signers, public) != nil:
 		case slices.ContainsFunc(named, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
 			l.signers = append(l.signers, s) // a certificate for a configured key
 		case !r.only:
@@ -112,7 +112,7 @@ func (i *identities) login(r *route) *login {
 }
 
 // findSigner returns the signer for a public key, or nil if there is none.
-func signerOf(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
+func findSigner(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
 	if n := slices.IndexFunc(signers, func(s ssh.Signer) bool { return sameKey(s.PublicKey(), key) }); n >= 0 {
 		return signers[n]
 	}
@@ -129,7 +129,7 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 	if cert.ValidBefore <= uint64(time.Now().Unix()) {
 		note = " (expired " + time.Unix(int64(cert.ValidBefore), 0).UTC().Format(time.RFC3339) + ")"
 	}
-	if held := signerOf(keys, cert); held != nil {
+	if held := findSigner(keys, cert); held != nil {
 		return held, note
 	}
 	for _, key := range keys {
@@ -159,7 +159,7 @@ func (i *identities) askAgent(socket string) agentAnswer {
 		var answer agentAnswer
 		conn, err := net.DialTimeout("unix", socket, i.patience)
 		if err == nil {
-			answer.keys, err = agent.NewClient(&impatient{conn, i.patience}).Signers()
+			answer.keys, err = agent.NewClient(&timeoutConn{conn, i.patience}).Signers()
 		}
 		answer.err = err
 		i.mu.Lock()
@@ -177,12 +177,12 @@ func (i *identities) askAgent(socket string) agentAnswer {
 }
 
 // timeoutConn is a connection on which every read has a timeout.
-type impatient struct {
+type timeoutConn struct {
 	net.Conn
 	patience time.Duration
 }
 
-func (c *impatient) Read(p []byte) (int, error) {
+func (c *timeoutConn) Read(p []byte) (int, error) {
 	if err := c.SetReadDeadline(time.Now().Add(c.patience)); err != nil {
 		return 0, err
 	}
@@ -196,16 +196,16 @@ func (e passphraseNeededError) Error() string { return e.file + " is protected b
 
 // lockedKey is an encrypted key. The user is prompted for its passphrase only when a host accepts the key.
 type lockedKey struct {
-	public ssh.PublicKey
-	file   string
-	said   *error // set when a signature was requested
+	public  ssh.PublicKey
+	file    string
+	signErr *error // set when a signature was requested
 }
 
 func (k lockedKey) PublicKey() ssh.PublicKey { return k.public }
 
 func (k lockedKey) Sign(io.Reader, []byte) (*ssh.Signature, error) {
-	*k.said = passphraseNeededError{k.file}
-	return nil, *k.said
+	*k.signErr = passphraseNeededError{k.file}
+	return nil, *k.signErr
 }
 
 func (k lockedKey) SignWithAlgorithm(io.Reader, []byte, string) (*ssh.Signature, error) {

@@ -51,9 +51,9 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 		return "", err
 	}
 	keys := d.keys.login(r)
-	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return certificateOf(s.PublicKey()) == nil })
+	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return asCertificate(s.PublicKey()) == nil })
 	if first < 0 {
-		return "", r.fails(Misconfigured, fmt.Errorf("no key to install; %s", keys.keys()),
+		return "", r.newError(Misconfigured, fmt.Errorf("no key to install; %s", keys.describeKeys()),
 			"Create one with ssh-keygen -t ed25519, or specify one in the cluster file")
 	}
 	key := keys.signers[first].PublicKey()
@@ -69,7 +69,7 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 	}
 	if err := d.checkLogin(ctx, r, a); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.takesPassword {
-			err = r.fails(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),
+			err = r.newError(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),
 				"See the sshd log for the reason. Check that only the user can write to the home directory, the "+
 					"options in front of the key, and AuthorizedKeysFile and PubkeyAuthentication in sshd_config")
 		}

@@ -17,21 +17,21 @@ import (
 // Client is an SSH connection to a host. It is safe for concurrent use.
 type Client struct {
 	ssh   *ssh.Client
-	heard *listening
+	conn  *activityConn
 	ended chan struct{} // closed when the connection has ended
 	alive sync.WaitGroup
 	stop  context.CancelFunc
 
-	givenUp atomic.Bool
+	timedOut atomic.Bool
 }
 
 // activityConn is a connection that records when it last received data.
-type listening struct {
+type activityConn struct {
 	net.Conn
 	last atomic.Int64 // Unix time in nanoseconds
 }
 
-func (l *listening) Read(p []byte) (int, error) {
+func (l *activityConn) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
 	if n > 0 {
 		l.last.Store(time.Now().UnixNano())
@@ -39,9 +39,9 @@ func (l *listening) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func newClient(c *ssh.Client, heard *listening, interval time.Duration) *Client {
+func newClient(c *ssh.Client, heard *activityConn, interval time.Duration) *Client {
 	ctx, stop := context.WithCancel(context.Background())
-	client := &Client{ssh: c, heard: heard, ended: make(chan struct{}), stop: stop}
+	client := &Client{ssh: c, conn: heard, ended: make(chan struct{}), stop: stop}
 	client.alive.Go(func() {
 		_ = c.Wait()
 		close(client.ended)
@@ -69,12 +69,12 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 				return
 			}
 		case <-tick.C:
-			if time.Since(time.Unix(0, c.heard.last.Load())) < interval {
+			if time.Since(time.Unix(0, c.conn.last.Load())) < interval {
 				missed = 0
 				continue
 			}
 			if missed++; missed > 3 {
-				c.givenUp.Store(true)
+				c.timedOut.Store(true)
 				_ = c.ssh.Close()
 				return
 			}
@@ -159,7 +159,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 			return r.out, ctx.Err()
 		case errors.As(r.err, &exit):
 			r.out.Code = exit.ExitStatus()
-		case r.err != nil && c.givenUp.Load():
+		case r.err != nil && c.timedOut.Load():
 			return r.out, fmt.Errorf("running a command: the host stopped responding, so the connection was closed: %w", r.err)
 		case r.err != nil:
 			return r.out, fmt.Errorf("running a command: %w", r.err)

@@ -141,7 +141,7 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 		var locked passphraseNeededError
 		switch {
 		case errors.As(err, &unknown):
-			err = d.hosts.meet(ctx, r, unknown)
+			err = d.hosts.acceptNewKey(ctx, r, unknown)
 		case errors.As(err, &locked):
 			err = d.keys.unlock(ctx, locked.file)
 		case errors.Is(err, errBastionEnded) && ctx.Err() == nil:
@@ -165,7 +165,7 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return r.fails(reason, err, fix)
+		return r.newError(reason, err, fix)
 	}
 	// Do this before the timeout starts, since none of it depends on the host.
 	login := d.keys.login(r)
@@ -182,12 +182,12 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 	}
 	within, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
-	raw, err := reach(within, r, bastion)
+	raw, err := dialTransport(within, r, bastion)
 	if err != nil {
 		return nil, fails(Unreachable, err, "Check that the host is running, that its address is correct, "+
 			"and that no firewall blocks port "+port(r.address))
 	}
-	conn := &listening{Conn: raw}
+	conn := &activityConn{Conn: raw}
 	algorithms, known := trust.algorithms()
 	// The SSH library wraps callback errors in indistinguishable messages, so save the error here.
 	var key error
@@ -247,7 +247,7 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 var errBastionEnded = errors.New("the connection to the bastion was lost")
 
 // dialTransport opens the connection that carries SSH to a host, through its bastion or ProxyCommand if it has one.
-func reach(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
+func dialTransport(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
 	if r.proxy != "" {
 		return startProxy(ctx, r.proxy)
 	}

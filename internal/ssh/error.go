@@ -28,7 +28,7 @@ type Error struct {
 	takesPassword bool // the host refused all keys but offers password authentication
 }
 
-func (r *route) fails(reason Reason, err error, fix string) *Error {
+func (r *route) newError(reason Reason, err error, fix string) *Error {
 	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix}
 }
 

@@ -72,7 +72,7 @@ func (h *hostKeys) trust(r *route) (trust, error) {
 			continue
 		}
 		if err != nil {
-			return t, r.fails(Misconfigured, fmt.Errorf("reading known hosts: %w", err), "")
+			return t, r.newError(Misconfigured, fmt.Errorf("reading known hosts: %w", err), "")
 		}
 		if t.keys = append(t.keys, f.find(r.knownAs)...); r.knownAs != r.principal {
 			t.portless = append(t.portless, f.find(r.principal)...)
@@ -97,7 +97,7 @@ func (h *hostKeys) stillUnknown(r *route, shown ssh.PublicKey) (bool, error) {
 // acceptNewKey asks whether to trust an unknown host key, and stores the key if so. It checks the known hosts again
 // after every wait, because this or another process may have added the host. It accepts a key only for a host that is
 // still unknown.
-func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) error {
+func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKeyError) error {
 	select {
 	case h.asking <- struct{}{}:
 		defer func() { <-h.asking }()
@@ -111,7 +111,7 @@ func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) 
 	first := FirstContact{Host: r.name, Address: r.address, KeyType: key.Type(),
 		Fingerprint: ssh.FingerprintSHA256(key)}
 	refused := func(then string) error {
-		return r.fails(HostKeyUnknown, fmt.Errorf("this is the first connection to the host, and its key is %s %s%s", first.KeyType,
+		return r.newError(HostKeyUnknown, fmt.Errorf("this is the first connection to the host, and its key is %s %s%s", first.KeyType,
 			first.Fingerprint, unknown.note), "Verify the fingerprint (run ssh-keygen -lf "+
 			hostKeyFile(key.Type())+" on the host), then "+then)
 	}
@@ -132,12 +132,12 @@ func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) 
 			return cmp.Or(err, refused(accept))
 		}
 	}
-	return h.remember(ctx, r, unknown.key)
+	return h.saveKey(ctx, r, unknown.key)
 }
 
 // saveKey adds a host key to the user's first known hosts file. It does so only if the host is still unknown once the
 // file is locked.
-func (h *hostKeys) remember(ctx context.Context, r *route, shown ssh.PublicKey) error {
+func (h *hostKeys) saveKey(ctx context.Context, r *route, shown ssh.PublicKey) error {
 	file := r.known[0]
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return fmt.Errorf("saving the host key: %w", err)

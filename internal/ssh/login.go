@@ -59,7 +59,7 @@ func (l *login) answer(_, _ string, questions []string, shown []bool) ([]string,
 }
 
 // describeKeys lists the keys that were tried, for error messages.
-func (l *login) keys() string {
+func (l *login) describeKeys() string {
 	if len(l.tried) == 0 {
 		return "no keys were found"
 	}
@@ -71,25 +71,25 @@ func (l *login) refusal(r *route, err error) *Error {
 	tooMany := strings.Contains(err.Error(), "oo many authentication failures")
 	switch {
 	case l.question != "":
-		return r.fails(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
+		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
 			"If the password has expired, log in with ssh and change it; if a second factor is required, use ssh-copy-id")
 	case !tooMany && !strings.Contains(err.Error(), "unable to authenticate"):
 		return nil
 	case l.partial:
-		return r.fails(LoginRefused, fmt.Errorf("the host requires a second factor for %s: %q", r.user, l.methods),
+		return r.newError(LoginRefused, fmt.Errorf("the host requires a second factor for %s: %q", r.user, l.methods),
 			"Allow this user to log in with only a key (AuthenticationMethods in sshd_config)")
 	case l.sent && r.user == "root":
-		return r.fails(LoginRefused, fmt.Errorf("authentication failed for root; %w", ErrWrongPassword),
+		return r.newError(LoginRefused, fmt.Errorf("authentication failed for root; %w", ErrWrongPassword),
 			"By default, sshd does not accept passwords for root (PermitRootLogin): specify another user in the cluster file")
 	case l.sent:
-		return r.fails(LoginRefused, fmt.Errorf("authentication failed for %s; %w", r.user, ErrWrongPassword),
+		return r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %w", r.user, ErrWrongPassword),
 			"Check the user name and the password")
 	}
-	e := r.fails(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.keys()),
+	e := r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.describeKeys()),
 		"Add your public key to ~"+r.user+
 			"/.ssh/authorized_keys on the host, or specify the user and key in the cluster file")
 	if tooMany {
-		e.Err = fmt.Errorf("too many authentication failures for %s; %s", r.user, l.keys())
+		e.Err = fmt.Errorf("too many authentication failures for %s; %s", r.user, l.describeKeys())
 		e.Remedy = "Specify the key in the cluster file, or set IdentitiesOnly yes in ~/.ssh/config"
 	}
 	e.takesPassword = l.password == nil &&

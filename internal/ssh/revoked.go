@@ -15,7 +15,7 @@ import (
 func checkRevoked(ctx context.Context, r *route, shown ssh.PublicKey) error {
 	for _, file := range r.revoked {
 		if revoked, err := revokedIn(ctx, file, shown); err != nil {
-			return r.fails(Misconfigured, fmt.Errorf("reading RevokedHostKeys: %w", err), "")
+			return r.newError(Misconfigured, fmt.Errorf("reading RevokedHostKeys: %w", err), "")
 		} else if revoked {
 			return keyRevoked(r, file)
 		}

@@ -17,7 +17,7 @@ import (
 // output of ssh -G, which the tests compare it with. ssh itself is not used because it may be missing, takes 10 ms per
 // host, and rejects a whole file for one invalid line.
 type settings struct {
-	on        *workstation
+	local     *workstation
 	original  string // the address as given
 	name      string // the name that Host patterns are matched against
 	options   map[string][]option
@@ -39,7 +39,7 @@ var errForeign = errors.New("refusing to run commands from a file that other use
 // settings evaluates the configuration files for a target. The target's own values take precedence, like ssh's
 // command-line options.
 func (w *workstation) settings(ctx context.Context, t Target) (*settings, error) {
-	s := &settings{on: w, original: t.Address, name: t.Address, options: map[string][]option{}}
+	s := &settings{local: w, original: t.Address, name: t.Address, options: map[string][]option{}}
 	s.set("user", t.User)
 	s.set("proxyjump", t.Bastion)
 	if t.Port != 0 {
@@ -110,7 +110,7 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 	if s.enabled("canonicaldomains") {
 		for _, domain := range s.options["canonicaldomains"][0].args {
 			full := host + "." + strings.ToLower(strings.TrimSuffix(domain, "."))
-			if _, err := s.on.lookup(ctx, full+"."); err == nil {
+			if _, err := s.local.lookup(ctx, full+"."); err == nil {
 				return full, nil
 			}
 		}
@@ -122,14 +122,14 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 }
 
 // isSecuritySensitive reports whether an option determines the route of a connection or which keys are revoked.
-func guards(o option) bool {
+func isSecuritySensitive(o option) bool {
 	return o.keyword == "proxycommand" || o.keyword == "proxyjump" || o.keyword == "revokedhostkeys"
 }
 
 // skip notifies the user that a line, or a whole block, is ignored. If the line is valid and skipping it would drop a
 // security-sensitive option, the connection to the host fails instead.
 func (s *settings) skip(o option, why error, block ...option) {
-	if o.err == nil && (guards(o) || slices.ContainsFunc(block, guards)) {
+	if o.err == nil && (isSecuritySensitive(o) || slices.ContainsFunc(block, isSecuritySensitive)) {
 		s.unsafe = fmt.Errorf("%s: %.40q: %w", o.place, o.keyword, why)
 		return
 	}
@@ -137,13 +137,13 @@ func (s *settings) skip(o option, why error, block ...option) {
 	if o.keyword == "host" || o.keyword == "match" {
 		what = "block"
 	}
-	s.on.Notice(fmt.Sprintf("%s: %.40q: %v; skipping the %s", o.place, o.keyword, why, what))
+	s.local.Notice(fmt.Sprintf("%s: %.40q: %v; skipping the %s", o.place, o.keyword, why, what))
 }
 
 // apply evaluates the files that match a glob.
 func (s *settings) apply(ctx context.Context, glob string, from source) {
 	from.within = append(slices.Clip(from.within), glob)
-	for _, file := range s.on.read(glob) {
+	for _, file := range s.local.read(glob) {
 		for i := range file.blocks {
 			b, in := &file.blocks[i], from
 			in.foreign = from.foreign || file.foreign
@@ -154,7 +154,7 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 			in.inactive = !applies
 			for j := range b.options {
 				if o := &b.options[j]; applies || o.keyword == "include" {
-					if err := s.take(ctx, *o, in); err != nil {
+					if err := s.applyOption(ctx, *o, in); err != nil {
 						s.skip(*o, err)
 					}
 				}
@@ -164,7 +164,7 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 }
 
 // applyOption applies one line, unless an earlier line takes precedence.
-func (s *settings) take(ctx context.Context, o option, from source) error {
+func (s *settings) applyOption(ctx context.Context, o option, from source) error {
 	switch {
 	case errors.Is(o.err, errUnknownKeyword) && matchesFolded(s.value("ignoreunknown"), o.keyword):
 	case o.err != nil:
@@ -188,9 +188,9 @@ func (s *settings) take(ctx context.Context, o option, from source) error {
 func isNoFile(name string) bool { return strings.EqualFold(name, "none") || name == os.DevNull }
 
 func (s *settings) include(ctx context.Context, globs []string, from source) error {
-	dir := filepath.Join(s.on.Home, ".ssh")
+	dir := filepath.Join(s.local.Home, ".ssh")
 	if from.system {
-		dir = s.on.System
+		dir = s.local.System
 	}
 	for _, glob := range globs {
 		glob, err := s.path(glob)
@@ -225,7 +225,7 @@ func (s *settings) applies(ctx context.Context, b *block, from source) (bool, er
 		if c.name == "exec" && from.foreign {
 			return false, errForeign
 		}
-		holds, err := s.holds(ctx, c)
+		holds, err := s.matchCriterion(ctx, c)
 		if err != nil {
 			return false, err
 		}
@@ -234,7 +234,7 @@ func (s *settings) applies(ctx context.Context, b *block, from source) (bool, er
 	return all, nil
 }
 
-func (s *settings) holds(ctx context.Context, c criterion) (bool, error) {
+func (s *settings) matchCriterion(ctx context.Context, c criterion) (bool, error) {
 	patterns := strings.Split(c.arg, ",")
 	switch c.name {
 	case "canonical", "final":
@@ -246,7 +246,7 @@ func (s *settings) holds(ctx context.Context, c criterion) (bool, error) {
 	case "user":
 		return matchesAny(patterns, s.user()), nil
 	case "localuser":
-		return matchesAny(patterns, s.on.user), nil
+		return matchesAny(patterns, s.local.user), nil
 	case "tagged":
 		return matchesAny(patterns, s.value("tag")), nil
 	case "sessiontype":
@@ -258,7 +258,7 @@ func (s *settings) holds(ctx context.Context, c criterion) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		return s.on.succeeds(ctx, command)
+		return s.local.succeeds(ctx, command)
 	}
 	return true, nil // all
 }

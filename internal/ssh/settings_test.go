@@ -85,7 +85,7 @@ func TestSettingsLikeSSH(t *testing.T) {
 }
 
 // resolveTwice resolves an address twice with one dialer, and returns the route and the notices.
-func (p *person) routeOf(address string) (r *route, told []string) {
+func (p *person) resolveTwice(address string) (r *route, told []string) {
 	p.t.Helper()
 	p.config.Notice = func(m string) { told = append(told, m) }
 	d := p.dialer()
@@ -111,7 +111,7 @@ func TestBadLineCostsThatLine(t *testing.T) {
 		"Match moon full\nPort 1\nHost *", "Match !exec %z\nPort 1\nHost *", "Host\nPort 1\nHost *"} {
 		p := newPerson(t)
 		p.write("config", "User u\n"+line+"\nPort 2\n")
-		r, told := p.routeOf("web")
+		r, told := p.resolveTwice("web")
 		if r.user != "u" || r.address != "web:2" || len(told) != 1 || !strings.Contains(told[0], "config:2: ") {
 			t.Errorf("%q: %s; notices %q", line, r.id(), told)
 		}
@@ -126,7 +126,7 @@ func TestSystemFilesAndNewerKeywords(t *testing.T) {
 		"Match tagged t localnetwork 127.0.0.0/8\nUser mine\nHost *.b.test\nHashKnownHosts yes\n")
 	p.write("etc/ssh_config", "Include d/*\nUser theirs\nUserKnownHostsFile /dev/null\nGlobalKnownHostsFile /g\n")
 	p.write("etc/d/port", "Port 7\n")
-	r, told := p.routeOf("web")
+	r, told := p.resolveTwice("web")
 	if r.user != "mine" || r.address != "web.b.test:7" || !r.hash || r.agent != "/socket" || len(told) != 1 ||
 		!slices.Equal(r.known, []string{p.file("known_hosts"), "/g"}) {
 		t.Errorf("%+v; notices %q", r, told)
@@ -136,16 +136,16 @@ func TestSystemFilesAndNewerKeywords(t *testing.T) {
 func TestCommandsOfSettings(t *testing.T) {
 	p := newPerson(t)
 	p.write("config", "Port 2\nMatch exec \"echo %h >>%d/.ssh/ran\"\nUser u\n")
-	if r, _ := p.routeOf("web"); r.user != "u" {
+	if r, _ := p.resolveTwice("web"); r.user != "u" {
 		t.Errorf("the user is %s", r.user)
 	}
-	if _, told := p.routeOf("a;b"); len(told) != 1 || !strings.Contains(told[0], "not safe") {
+	if _, told := p.resolveTwice("a;b"); len(told) != 1 || !strings.Contains(told[0], "not safe") {
 		t.Errorf("for an address with shell metacharacters: %q", told)
 	}
 	if err := os.Chmod(p.file("config"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if r, told := p.routeOf("web"); r.address != "web:2" || len(told) != 1 {
+	if r, told := p.resolveTwice("web"); r.address != "web:2" || len(told) != 1 {
 		t.Errorf("with a world-writable file: %s, %q", r.address, told)
 	}
 	if ran, err := os.ReadFile(p.file("ran")); string(ran) != "web\n" {
@@ -209,7 +209,7 @@ func TestGuardsAreNotSkipped(t *testing.T) {
 func TestRevokedUnderAnotherName(t *testing.T) {
 	f := knownFile{lines: make([]knownLine, 1), found: map[string][]knownKey{}}
 	f.lines[0].patterns, f.lines[0].marker = []string{"old"}, markRevoked
-	if len(marked(f.find("new"), markRevoked)) != 1 {
+	if len(withMarker(f.find("new"), markRevoked)) != 1 {
 		t.Error("the key is not revoked")
 	}
 }

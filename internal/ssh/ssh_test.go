@@ -64,7 +64,7 @@ func (p *person) dialer() *Dialer {
 func (s *server) target() Target { return Target{Name: "m1", Address: s.host, Port: s.port} }
 
 // newServerAndUser returns a server and a user who may log in to it as root.
-func meeting(t testing.TB) (*server, *person) {
+func newServerAndUser(t testing.TB) (*server, *person) {
 	t.Helper()
 	s, p := newServer(t), newPerson(t)
 	_, key := newKey(t, p.file("id_ed25519"))
@@ -73,7 +73,7 @@ func meeting(t testing.TB) (*server, *person) {
 }
 
 // mustDial connects to a server.
-func connected(t testing.TB, s *server, p *person) *Client {
+func mustDial(t testing.TB, s *server, p *person) *Client {
 	t.Helper()
 	c, err := p.dialer().Dial(t.Context(), s.target())
 	if err != nil {
@@ -84,7 +84,7 @@ func connected(t testing.TB, s *server, p *person) *Client {
 }
 
 // checkConnects dials a target, runs a command, and checks the reply, which names the user and the command.
-func connects(t testing.TB, d *Dialer, target Target, want string) {
+func checkConnects(t testing.TB, d *Dialer, target Target, want string) {
 	t.Helper()
 	c, err := d.Dial(t.Context(), target)
 	if err != nil {
@@ -97,7 +97,7 @@ func connects(t testing.TB, d *Dialer, target Target, want string) {
 	}
 }
 
-func fails(t testing.TB, d *Dialer, target Target, reason Reason, says ...string) {
+func checkDialFails(t testing.TB, d *Dialer, target Target, reason Reason, says ...string) {
 	t.Helper()
 	c, err := d.Dial(t.Context(), target)
 	var e *Error
@@ -120,20 +120,20 @@ func TestLogin(t *testing.T) {
 	p := newPerson(t)
 	_, key := newKey(t, p.file("id_ed25519"))
 	s.allow("root", key)
-	connects(t, p.dialer(), s.target(), "root ran true")
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
 
 	_, other := newKey(t, p.file("cluster"))
 	s.allow("admin", other)
 	target := s.target()
 	target.User, target.Key = "admin", "~/.ssh/cluster"
-	connects(t, p.dialer(), target, "admin ran true")
+	checkConnects(t, p.dialer(), target, "admin ran true")
 	p.config.Dir, target.Key = p.home, ".ssh/cluster"
-	connects(t, p.dialer(), target, "admin ran true")
+	checkConnects(t, p.dialer(), target, "admin ran true")
 
 	target.Key = "" // root's key is not authorized for admin
-	fails(t, p.dialer(), target, LoginRefused, "admin may not log in", p.file("id_ed25519"), "authorized_keys")
+	checkDialFails(t, p.dialer(), target, LoginRefused, "admin may not log in", p.file("id_ed25519"), "authorized_keys")
 	target.Key = "~/.ssh/nowhere"
-	fails(t, p.dialer(), target, Misconfigured, "~/.ssh/nowhere does not exist")
+	checkDialFails(t, p.dialer(), target, Misconfigured, "~/.ssh/nowhere does not exist")
 }
 
 func TestPassphrase(t *testing.T) {
@@ -141,15 +141,15 @@ func TestPassphrase(t *testing.T) {
 	p := newPerson(t)
 	_, key := newKeyWith(t, p.file("id_ed25519"), "open sesame")
 	s.allow("root", key)
-	fails(t, p.dialer(), s.target(), LoginRefused, "it has a passphrase: add it to ssh-agent")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "it has a passphrase: add it to ssh-agent")
 	asked := 0
 	p.config.Passphrase = func(_ context.Context, file string) ([]byte, error) {
 		asked++
 		return []byte("open sesame"), nil
 	}
 	d := p.dialer()
-	connects(t, d, s.target(), "root ran true")
-	connects(t, d, s.target(), "root ran true")
+	checkConnects(t, d, s.target(), "root ran true")
+	checkConnects(t, d, s.target(), "root ran true")
 	if asked != 1 {
 		t.Errorf("asked %d times for one passphrase", asked)
 	}
@@ -163,9 +163,9 @@ func TestPassphrase(t *testing.T) {
 		tries = tries[1:]
 		return []byte(try), nil
 	}
-	connects(t, p.dialer(), s.target(), "root ran true")
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
 	p.config.Passphrase = func(context.Context, string) ([]byte, error) { return []byte("?"), nil }
-	fails(t, p.dialer(), s.target(), LoginRefused, "wrong three times")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "wrong three times")
 
 	// There is no prompt for a key that no host accepts.
 	newKeyWith(t, p.file("id_rsa"), "nobody asks")
@@ -175,7 +175,7 @@ func TestPassphrase(t *testing.T) {
 		t.Errorf("asked for the passphrase of %s", file)
 		return nil, errors.New("no")
 	}
-	connects(t, p.dialer(), s.target(), "root ran true")
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
 }
 
 // The user has more keys than the server allows attempts.
@@ -188,7 +188,7 @@ func TestTooManyKeys(t *testing.T) {
 		config += fmt.Sprintf("  IdentityFile ~/.ssh/k%d\n", i)
 	}
 	p.write("config", config)
-	fails(t, p.dialer(), s.target(), LoginRefused, "which key to use")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "which key to use")
 }
 
 func TestAgent(t *testing.T) {
@@ -230,13 +230,13 @@ func TestAgent(t *testing.T) {
 	p.config.Agent = l.Addr().String()
 	s.allow("root", key)
 	d := p.dialer()
-	connects(t, d, s.target(), "root ran true")
+	checkConnects(t, d, s.target(), "root ran true")
 	target := s.target()
 	target.Key = "~/.ssh/cluster" // encrypted, but the agent holds it
-	connects(t, d, target, "root ran true")
+	checkConnects(t, d, target, "root ran true")
 	p.write("token.pub", string(ssh.MarshalAuthorizedKey(key)))
 	target.Key = "~/.ssh/token.pub" // the private key exists only in the agent
-	connects(t, d, target, "root ran true")
+	checkConnects(t, d, target, "root ran true")
 	d.Close()
 	_ = l.Close()
 	served.Wait()
@@ -244,7 +244,7 @@ func TestAgent(t *testing.T) {
 
 // The agent accepts connections but never responds.
 func TestDeafAgent(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	dir, err := os.MkdirTemp("", "agent")
 	if err != nil {
 		t.Fatal(err)
@@ -259,20 +259,20 @@ func TestDeafAgent(t *testing.T) {
 	d := p.dialer()
 	var wg sync.WaitGroup
 	for range 3 {
-		wg.Go(func() { connects(t, d, s.target(), "root ran true") })
+		wg.Go(func() { checkConnects(t, d, s.target(), "root ran true") })
 	}
 	wg.Wait()
 }
 
 func TestFirstContact(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	// The file has no final newline.
 	p.write("known_hosts",
 		"other.example ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGo5wSxDsxaqj1JIgSnMGAu1YNSuQG8MIqeh4Yc6u9cJ")
 	ask := p.config.FirstContact
 
 	p.config.FirstContact = nil
-	fails(t, p.dialer(), s.target(), HostKeyUnknown, ssh.FingerprintSHA256(s.key.PublicKey()), "--accept-new-host-keys",
+	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown, ssh.FingerprintSHA256(s.key.PublicKey()), "--accept-new-host-keys",
 		"m1 ("+s.address+")")
 	p.config.FirstContact = func(_ context.Context, f FirstContact) (bool, error) {
 		if f.Fingerprint != ssh.FingerprintSHA256(s.key.PublicKey()) || f.Address != s.address || f.Host != "m1" ||
@@ -281,7 +281,7 @@ func TestFirstContact(t *testing.T) {
 		}
 		return false, nil
 	}
-	fails(t, p.dialer(), s.target(), HostKeyUnknown)
+	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown)
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Contains(string(b), "127.0.0.1") {
 		t.Errorf("a rejected host was saved: %s, %v", b, err)
 	}
@@ -291,14 +291,14 @@ func TestFirstContact(t *testing.T) {
 	d := p.dialer()
 	var wg sync.WaitGroup
 	for range 8 {
-		wg.Go(func() { connects(t, d, s.target(), "root ran true") })
+		wg.Go(func() { checkConnects(t, d, s.target(), "root ran true") })
 	}
 	wg.Wait()
 	if n := p.asked.Load(); n != 1 {
 		t.Errorf("asked %d times about one host", n)
 	}
 	p.config.FirstContact = nil
-	connects(t, p.dialer(), s.target(), "root ran true")
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Count(string(b), "\n") != 2 {
 		t.Errorf("known_hosts contains\n%s%v", b, err)
 	}
@@ -306,9 +306,9 @@ func TestFirstContact(t *testing.T) {
 
 // A changed host key is always rejected, regardless of the policy for new hosts.
 func TestChangedHostKey(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	d := p.dialer()
-	connects(t, d, s.target(), "root ran true")
+	checkConnects(t, d, s.target(), "root ran true")
 	before := p.asked.Load()
 	logins := 0
 	s.locked(func() {
@@ -316,7 +316,7 @@ func TestChangedHostKey(t *testing.T) {
 		logins = s.logins
 	})
 	for _, d := range []*Dialer{p.dialer(), d} {
-		fails(t, d, s.target(), HostKeyChanged, p.file("known_hosts"), "ssh-keygen -R '["+s.host+"]:"+
+		checkDialFails(t, d, s.target(), HostKeyChanged, p.file("known_hosts"), "ssh-keygen -R '["+s.host+"]:"+
 			fmt.Sprint(s.port)+"'")
 	}
 	s.locked(func() {
@@ -328,7 +328,7 @@ func TestChangedHostKey(t *testing.T) {
 
 // Two unknown keys are presented for one address at the same time. Once one is accepted, the other counts as changed.
 func TestTwoKeysAtFirstContact(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	asked, go2 := make(chan struct{}), make(chan struct{})
 	p.config.FirstContact = func(context.Context, FirstContact) (bool, error) {
 		close(asked)
@@ -341,10 +341,10 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, second := make(chan error, 1), make(chan error, 1)
-	go func() { first <- d.hosts.meet(t.Context(), r, unknownKeyError{key: s.key.PublicKey()}) }()
+	go func() { first <- d.hosts.acceptNewKey(t.Context(), r, unknownKeyError{key: s.key.PublicKey()}) }()
 	<-asked
 	_, other := newKey(t, "")
-	go func() { second <- d.hosts.meet(t.Context(), r, unknownKeyError{key: other}) }()
+	go func() { second <- d.hosts.acceptNewKey(t.Context(), r, unknownKeyError{key: other}) }()
 	close(go2)
 	if err := <-first; err != nil {
 		t.Error(err)
@@ -353,7 +353,7 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 	if err := <-second; !errors.As(err, &e) || e.Reason != HostKeyChanged {
 		t.Errorf("the second key: %v", err)
 	}
-	connects(t, d, s.target(), "root ran true")
+	checkConnects(t, d, s.target(), "root ran true")
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Count(string(b), "\n") != 1 {
 		t.Errorf("known_hosts contains\n%s%v", b, err)
 	}
@@ -361,30 +361,30 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 
 // Another ssh process saves a key for the host while the user is comparing fingerprints.
 func TestKnownMeanwhile(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	_, other := newKey(t, "")
 	p.config.FirstContact = func(context.Context, FirstContact) (bool, error) {
 		p.write("known_hosts", fmt.Sprintf("[%s]:%d %s", s.host, s.port, ssh.MarshalAuthorizedKey(other)))
 		return true, nil
 	}
-	fails(t, p.dialer(), s.target(), HostKeyChanged, "known_hosts:1")
+	checkDialFails(t, p.dialer(), s.target(), HostKeyChanged, "known_hosts:1")
 }
 
 // A changed key is detected regardless of how the host's name is spelled and of the key's type.
 func TestKnownHostInOtherWords(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	_, other := newKey(t, "")
 	p.write("known_hosts", fmt.Sprintf("[localhost]:%d %s[::1]:1 %[2]s", s.port, ssh.MarshalAuthorizedKey(other)))
-	fails(t, p.dialer(), Target{Name: "m1", Address: "LocalHost", Port: s.port}, HostKeyChanged)
+	checkDialFails(t, p.dialer(), Target{Name: "m1", Address: "LocalHost", Port: s.port}, HostKeyChanged)
 	p.write("known_hosts2", fmt.Sprintf("alias %s", ssh.MarshalAuthorizedKey(other)))
 	p.write("config", "Host 127.0.0.1\n  UserKnownHostsFile ~/.ssh/known_hosts2\n  HostKeyAlias Alias\n")
-	fails(t, p.dialer(), s.target(), HostKeyChanged, "known_hosts2:1")
+	checkDialFails(t, p.dialer(), s.target(), HostKeyChanged, "known_hosts2:1")
 	p.write("config", "Host 127.0.0.1\n  StrictHostKeyChecking yes\n")
-	fails(t, p.dialer(), s.target(), HostKeyUnknown)
+	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown)
 	p.write("config", "Host 127.0.0.1\n  UserKnownHostsFile /dev/null\n")
-	fails(t, p.dialer(), s.target(), Misconfigured, "/dev/null")
+	checkDialFails(t, p.dialer(), s.target(), Misconfigured, "/dev/null")
 	p.write("config", "Host 127.0.0.1\n  ProxyCommand echo no way to %h >&2\n")
-	fails(t, p.dialer(), s.target(), Unreachable, "ProxyCommand", "no way to 127.0.0.1")
+	checkDialFails(t, p.dialer(), s.target(), Unreachable, "ProxyCommand", "no way to 127.0.0.1")
 	p.write("config", "")
 
 	// The host is known by one key type but offers only another.
@@ -398,10 +398,10 @@ func TestKnownHostInOtherWords(t *testing.T) {
 	}
 	p.write("known_hosts", fmt.Sprintf("[%s]:%d %s", s.host, s.port, ssh.MarshalAuthorizedKey(s.key.PublicKey())))
 	s.locked(func() { s.key = signer })
-	fails(t, p.dialer(), s.target(), HostKeyChanged, "ecdsa-sha2-nistp256", "ssh-ed25519")
+	checkDialFails(t, p.dialer(), s.target(), HostKeyChanged, "ecdsa-sha2-nistp256", "ssh-ed25519")
 	p.write("known_hosts", "")
 	p.config.FirstContact = nil
-	fails(t, p.dialer(), s.target(), HostKeyUnknown, "ssh_host_ecdsa_key.pub")
+	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown, "ssh_host_ecdsa_key.pub")
 }
 
 // The prompt for a bastion takes longer than the connection timeout, and the first caller cancels in the meantime.
@@ -426,16 +426,16 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 	go func() { _, err := d.Dial(ctx, target); first <- err }()
 	<-asked
 	cancel()
-	connects(t, d, target, "root ran true")
+	checkConnects(t, d, target, "root ran true")
 	if err := <-first; !errors.Is(err, context.Canceled) {
 		t.Errorf("the first caller got %v", err)
 	}
 	target.Bastion = "jump@" + bastion.address + ",jump@" + bastion.address
-	fails(t, d, target, Misconfigured, "through itself")
+	checkDialFails(t, d, target, Misconfigured, "through itself")
 	bastion.locked(func() { bastion.deaf = true })
 	bastion.drop()
 	target.Bastion = "jump@" + bastion.address
-	fails(t, d, target, Unreachable, "the bastion jump@"+bastion.address, "said nothing")
+	checkDialFails(t, d, target, Unreachable, "the bastion jump@"+bastion.address, "said nothing")
 }
 
 func TestBastion(t *testing.T) {
@@ -449,7 +449,7 @@ func TestBastion(t *testing.T) {
 	d := p.dialer()
 	var wg sync.WaitGroup
 	for range 5 {
-		wg.Go(func() { connects(t, d, target, "root ran true") })
+		wg.Go(func() { checkConnects(t, d, target, "root ran true") })
 	}
 	wg.Wait()
 	bastion.locked(func() {
@@ -458,13 +458,13 @@ func TestBastion(t *testing.T) {
 		}
 	})
 	bastion.drop() // the next dial opens a new connection
-	connects(t, d, target, "root ran true")
+	checkConnects(t, d, target, "root ran true")
 
 	target.Bastion = "nobody@" + bastion.address
-	fails(t, d, target, LoginRefused, "the bastion nobody@"+bastion.address)
+	checkDialFails(t, d, target, LoginRefused, "the bastion nobody@"+bastion.address)
 	target.Bastion = "jump@" + bastion.address
 	target.Port = 1
-	fails(t, d, target, Unreachable, "through the bastion")
+	checkDialFails(t, d, target, Unreachable, "through the bastion")
 }
 
 func TestUnreachable(t *testing.T) {
@@ -476,13 +476,13 @@ func TestUnreachable(t *testing.T) {
 	}
 	address := l.Addr().(*net.TCPAddr)
 	_ = l.Close()
-	fails(t, p.dialer(), Target{Name: "m1", Address: "127.0.0.1", Port: address.Port}, Unreachable, "refused",
+	checkDialFails(t, p.dialer(), Target{Name: "m1", Address: "127.0.0.1", Port: address.Port}, Unreachable, "refused",
 		"firewall")
 
 	s := newServer(t)
 	s.locked(func() { s.deaf = true })
 	p.config.Timeout = 100 * time.Millisecond
-	fails(t, p.dialer(), s.target(), Unreachable, "said nothing")
+	checkDialFails(t, p.dialer(), s.target(), Unreachable, "said nothing")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -493,9 +493,9 @@ func TestUnreachable(t *testing.T) {
 
 // The connection to an unresponsive host is closed, and its running commands fail.
 func TestHostStopsAnswering(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	p.config.KeepAlive = 20 * time.Millisecond
-	c := connected(t, s, p)
+	c := mustDial(t, s, p)
 	s.locked(func() { s.deaf = true })
 	if out, err := c.Run(t.Context(), "hang", nil); err == nil {
 		t.Errorf("a command on an unreachable host succeeded: %+v", out)
@@ -508,9 +508,9 @@ func TestHostStopsAnswering(t *testing.T) {
 
 // A host that ignores keepalive requests but sends data counts as alive.
 func TestHostIsBusy(t *testing.T) {
-	s, p := meeting(t)
+	s, p := newServerAndUser(t)
 	p.config.KeepAlive = 50 * time.Millisecond
-	c := connected(t, s, p)
+	c := mustDial(t, s, p)
 	s.locked(func() { s.deaf = true })
 	if out, err := c.Run(t.Context(), "talk", nil); err != nil || len(out.Stdout) != 100 {
 		t.Errorf("a busy host: %d, %v", len(out.Stdout), err)
@@ -518,8 +518,8 @@ func TestHostIsBusy(t *testing.T) {
 }
 
 func TestCommands(t *testing.T) {
-	s, p := meeting(t)
-	c := connected(t, s, p)
+	s, p := newServerAndUser(t)
+	c := mustDial(t, s, p)
 	if out, err := c.Run(t.Context(), "exit 7", nil); err != nil || out.Code != 7 || string(out.Stderr) != "failed" {
 		t.Errorf("a command that fails: %+v, %v", out, err)
 	}

@@ -115,7 +115,7 @@ func (s *settings) route(name string) (*route, error) {
 	r := &route{
 		name: name, given: s.original, address: net.JoinHostPort(s.host(), s.port()), user: s.user(),
 		principal: cmp.Or(strings.ToLower(s.value("hostkeyalias")), s.host()),
-		known:     s.paths("userknownhostsfile", s.on.KnownHosts...), revoked: s.paths("revokedhostkeys"),
+		known:     s.paths("userknownhostsfile", s.local.KnownHosts...), revoked: s.paths("revokedhostkeys"),
 		checking: cmp.Or(s.value("stricthostkeychecking"), "ask"), hash: s.enabled("hashknownhosts"),
 		keys: s.paths("identityfile", "~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa", "~/.ssh/id_ed25519_sk",
 			"~/.ssh/id_ecdsa_sk"),
@@ -132,7 +132,7 @@ func (s *settings) route(name string) (*route, error) {
 		return nil, fmt.Errorf("%s sets UserKnownHostsFile %s for %s, so its host key would be unknown on every "+
 			"connection; Kubewright requires a known hosts file", o.place, o.args[0], name)
 	}
-	system := filepath.Join(s.on.System, "ssh_known_hosts")
+	system := filepath.Join(s.local.System, "ssh_known_hosts")
 	r.known = append(r.known, s.paths("globalknownhostsfile", system, system+"2")...)
 	if s.enabled("proxycommand") {
 		var err error
@@ -147,11 +147,11 @@ func (s *settings) route(name string) (*route, error) {
 func (s *settings) agent() string {
 	switch value := s.value("identityagent"); {
 	case value == "SSH_AUTH_SOCK":
-		return s.on.Agent
+		return s.local.Agent
 	case strings.HasPrefix(value, "$") && !strings.HasPrefix(value, "${"):
 		return os.Getenv(value[1:])
 	}
-	return cmp.Or(s.paths("identityagent", s.on.Agent)...)
+	return cmp.Or(s.paths("identityagent", s.local.Agent)...)
 }
 
 func cutLast(list string) (before, last string) {

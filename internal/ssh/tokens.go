@@ -58,17 +58,17 @@ func plainWord(word string) bool {
 }
 
 func (s *settings) token(name string) (string, bool) {
-	short, _, _ := strings.Cut(s.on.hostname, ".")
+	short, _, _ := strings.Cut(s.local.hostname, ".")
 	jump := ""
 	if s.enabled("proxyjump") {
 		_, last := cutLast(s.value("proxyjump"))
 		_, jump, _, _ = splitBastion(last) // an error is reported when the bastion is used
 	}
 	value, ok := map[string]string{
-		"%%": "%", "%d": s.on.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
-		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": short, "%l": s.on.hostname, "%n": s.original,
-		"%p": s.port(), "%r": s.user(), "%u": s.on.user,
-		"%C": fmt.Sprintf("%x", sha1.Sum([]byte(s.on.hostname+s.host()+s.port()+s.user()+jump))),
+		"%%": "%", "%d": s.local.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
+		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": short, "%l": s.local.hostname, "%n": s.original,
+		"%p": s.port(), "%r": s.user(), "%u": s.local.user,
+		"%C": fmt.Sprintf("%x", sha1.Sum([]byte(s.local.hostname+s.host()+s.port()+s.user()+jump))),
 	}[name]
 	return value, ok
 }
@@ -76,7 +76,7 @@ func (s *settings) token(name string) (string, bool) {
 // path expands the tokens, variables and ~ in a file name.
 func (s *settings) path(name string) (string, error) {
 	name, err := s.expand(name, forName)
-	return s.on.expandHome(name), err
+	return s.local.expandHome(name), err
 }
 
 // paths returns the files that a keyword names. It returns the defaults only if no valid line sets the keyword; the
@@ -96,7 +96,7 @@ func (s *settings) paths(keyword string, defaults ...string) []string {
 		}
 	}
 	for _, name := range defaults {
-		list = append(list, s.on.expandHome(name))
+		list = append(list, s.local.expandHome(name))
 	}
 	return list
 }

@@ -30,7 +30,7 @@ func sameKey(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marsha
 
 // asCertificate returns key as a certificate, or nil if it is a plain key. A type assertion is not enough, because
 // agent keys have their own Go type.
-func certificateOf(key ssh.PublicKey) *ssh.Certificate {
+func asCertificate(key ssh.PublicKey) *ssh.Certificate {
 	parsed, _ := ssh.ParsePublicKey(key.Marshal())
 	cert, _ := parsed.(*ssh.Certificate)
 	return cert
@@ -38,7 +38,7 @@ func certificateOf(key ssh.PublicKey) *ssh.Certificate {
 
 // plainKey returns the key inside a certificate, or key itself if it is not a certificate.
 func plainKey(key ssh.PublicKey) ssh.PublicKey {
-	if cert := certificateOf(key); cert != nil {
+	if cert := asCertificate(key); cert != nil {
 		return cert.Key
 	}
 	return key
@@ -46,11 +46,11 @@ func plainKey(key ssh.PublicKey) ssh.PublicKey {
 
 // revokes reports whether a revoked key is the key that a host presents, or the CA of its certificate.
 func revokes(revoked, shown ssh.PublicKey) bool {
-	cert := certificateOf(shown)
+	cert := asCertificate(shown)
 	return sameKey(plainKey(revoked), plainKey(shown)) || cert != nil && sameKey(revoked, cert.SignatureKey)
 }
 
-func marked(keys []knownKey, marker string) []knownKey {
+func withMarker(keys []knownKey, marker string) []knownKey {
 	return slices.DeleteFunc(slices.Clone(keys), func(k knownKey) bool { return k.marker != marker })
 }
 
@@ -58,9 +58,9 @@ func marked(keys []knownKey, marker string) []knownKey {
 // whether the host has a known key. If so, only that key's type is accepted, because any other type would look like a
 // changed key.
 func (t trust) algorithms() (list []string, known bool) {
-	all, plain := slices.Concat(t.keys, t.portless), marked(t.keys, "")
+	all, plain := slices.Concat(t.keys, t.portless), withMarker(t.keys, "")
 	if known = len(plain) > 0; !known {
-		plain = marked(t.portless, "")
+		plain = withMarker(t.portless, "")
 	}
 	var others []string
 	for _, a := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
@@ -78,9 +78,9 @@ func (t trust) algorithms() (list []string, known bool) {
 	}
 	var certified []string
 	switch {
-	case len(marked(all, markCA)) > 0:
+	case len(withMarker(all, markCA)) > 0:
 		certified = slices.Concat(list, others)
-	case len(marked(all, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
+	case len(withMarker(all, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
 		certified = slices.Clone(list)
 	}
 	for i := range certified {
@@ -93,23 +93,23 @@ func (t trust) algorithms() (list []string, known bool) {
 // inside it is checked instead.
 func (t trust) check(shown ssh.PublicKey) error {
 	all := slices.Concat(t.keys, t.portless)
-	for _, k := range marked(all, markRevoked) {
+	for _, k := range withMarker(all, markRevoked) {
 		if revokes(k.key, shown) {
 			return keyRevoked(t.route, k.place)
 		}
 	}
 	note := ""
-	if cert := certificateOf(shown); cert != nil {
-		err := checkHostCertificate(cert, t.route.principal, marked(all, markCA))
+	if cert := asCertificate(shown); cert != nil {
+		err := checkHostCertificate(cert, t.route.principal, withMarker(all, markCA))
 		if err == nil {
 			return nil
 		}
 		note = " (its certificate was not accepted: " + strings.TrimPrefix(err.Error(), "ssh: ") + ")"
 	}
 	is := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
-	plain := marked(t.keys, "")
+	plain := withMarker(t.keys, "")
 	switch {
-	case slices.ContainsFunc(plain, is), len(plain) == 0 && slices.ContainsFunc(marked(t.portless, ""), is):
+	case slices.ContainsFunc(plain, is), len(plain) == 0 && slices.ContainsFunc(withMarker(t.portless, ""), is):
 		return nil
 	case len(plain) == 0:
 		return unknownKeyError{shown, note}
@@ -135,11 +135,11 @@ func checkHostCertificate(cert *ssh.Certificate, principal string, cas []knownKe
 }
 
 func keyRevoked(r *route, place string) *Error {
-	return r.fails(HostKeyChanged, fmt.Errorf("the host's key is marked as revoked in %s", place),
+	return r.newError(HostKeyChanged, fmt.Errorf("the host's key is marked as revoked in %s", place),
 		"Give the host a new key, or a new certificate if its CA is revoked")
 }
 
 func keyChanged(r *route, err error) *Error {
-	return r.fails(HostKeyChanged, fmt.Errorf("%w: the host was reinstalled, or another machine is answering at its address", err),
+	return r.newError(HostKeyChanged, fmt.Errorf("%w: the host was reinstalled, or another machine is answering at its address", err),
 		"If it was reinstalled, remove the old key (ssh-keygen -R '"+r.knownAs+"') and try again")
 }

@@ -66,7 +66,7 @@ func (w *workstation) read(glob string) []configFile {
 		for _, name := range names {
 			content, err := os.ReadFile(name)
 			if err == nil {
-				files = append(files, configFile{parseConfig(name, string(content)), !w.owns(name)})
+				files = append(files, configFile{parseConfig(name, string(content)), !w.isTrustedFile(name)})
 			} else if !errors.Is(err, fs.ErrNotExist) {
 				w.Notice(fmt.Sprintf("skipping %s: %v", name, err))
 			}
@@ -77,7 +77,7 @@ func (w *workstation) read(glob string) []configFile {
 
 // isTrustedFile reports whether only the user and root can write to a file. A group with the user's name is assumed to
 // contain only the user.
-func (w *workstation) owns(file string) bool {
+func (w *workstation) isTrustedFile(file string) bool {
 	info, err := os.Stat(file)
 	if err != nil {
 		return false

@@ -141,13 +141,13 @@ func Repeated(name string) bool { return treatments[name].repeated }
 // SwitchedOff returns a message for each default that the user's flags disable, such as "controllers contains
 // -tokencleaner: …".
 func SwitchedOff(users map[string]string) []string {
-	var said []string
+	var messages []string
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		for _, entry := range entries(users[name]) {
 			if why := treatments[name].off[entry]; why != "" {
-				said = append(said, name+" contains "+entry+": "+why)
+				messages = append(messages, name+" contains "+entry+": "+why)
 			}
 		}
 	}
-	return said
+	return messages
 }

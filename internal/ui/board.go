@@ -32,19 +32,19 @@ type board struct {
 // boardHost holds the displayed state of one host.
 type boardHost struct {
 	name        string
-	since       time.Time  // when the host began to connect, wait or idle
-	connecting  string     // progress message while connecting, otherwise empty
-	unreachable string     // why the host is unreachable
-	inHand      []handStep // running steps, oldest first
-	last        string     // display name of the step that ended last
-	done        int        // number of steps done in this round
-	failures    []string   // for example "etcd: disk full"
-	skipped     string     // why a step was skipped
-	wait        *run.Wait  // nil if a step is running or none is left
+	since       time.Time     // when the host began to connect, wait or idle
+	connecting  string        // progress message while connecting, otherwise empty
+	unreachable string        // why the host is unreachable
+	running     []runningStep // running steps, oldest first
+	last        string        // display name of the step that ended last
+	done        int           // number of steps done in this round
+	failures    []string      // for example "etcd: disk full"
+	skipped     string        // why a step was skipped
+	wait        *run.Wait     // nil if a step is running or none is left
 }
 
 // runningStep is the displayed state of a running step.
-type handStep struct {
+type runningStep struct {
 	name     string
 	since    time.Time
 	resource string
@@ -68,10 +68,10 @@ func (b *board) host(name string) *boardHost {
 }
 
 // step returns the running step with the given name, or nil.
-func (h *boardHost) step(name string) *handStep {
-	for i := range h.inHand {
-		if h.inHand[i].name == name {
-			return &h.inHand[i]
+func (h *boardHost) step(name string) *runningStep {
+	for i := range h.running {
+		if h.running[i].name == name {
+			return &h.running[i]
 		}
 	}
 	return nil
@@ -127,12 +127,12 @@ func (b *board) connection(h *boardHost, v event.Event) {
 func (b *board) work(h *boardHost, v event.Event) {
 	s := h.step(v.Step)
 	ended := func() {
-		h.inHand = slices.DeleteFunc(h.inHand, func(s handStep) bool { return s.name == v.Step })
+		h.running = slices.DeleteFunc(h.running, func(s runningStep) bool { return s.name == v.Step })
 		h.last, h.since = plan.DisplayName(v.Step), v.Time
 	}
 	switch v.Kind {
 	case event.StepStarted:
-		h.inHand = append(h.inHand, handStep{name: v.Step, since: v.Time})
+		h.running = append(h.running, runningStep{name: v.Step, since: v.Time})
 		h.wait = nil
 		b.widestStep = max(b.widestStep, columns(plan.DisplayName(v.Step)))
 	case event.StepDone:
@@ -168,7 +168,7 @@ func (b *board) waits(list []run.Wait) {
 		h.wait = nil
 	}
 	for i := range list {
-		if h := b.host(list[i].Step.Host); len(h.inHand) == 0 {
+		if h := b.host(list[i].Step.Host); len(h.running) == 0 {
 			h.wait = &list[i]
 		}
 	}
@@ -177,7 +177,7 @@ func (b *board) waits(list []run.Wait) {
 // permanentRows returns the lines that an event leaves in the terminal's scrollback: failures and notices. Transient
 // states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
 // message names their cause.
-func staying(v event.Event) []Row {
+func permanentRows(v event.Event) []Row {
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
 		return []Row{{plainText(Line(v), true), true}}

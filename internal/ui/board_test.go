@@ -26,29 +26,29 @@ type story struct {
 
 func newStory() *story {
 	s := &story{newBoard(), begin}
-	s.say(event.Event{Kind: event.RunStarted, Message: "apply prod"})
+	s.send(event.Event{Kind: event.RunStarted, Message: "apply prod"})
 	return s
 }
 
 func (s *story) after(seconds int) { s.now = s.now.Add(time.Duration(seconds) * time.Second) }
 
-func (s *story) say(events ...event.Event) {
+func (s *story) send(events ...event.Event) {
 	for _, v := range events {
 		v.Time = s.now
 		s.event(v)
 	}
 }
 
-func of(kind event.Kind, host, step string) event.Event {
+func newEvent(kind event.Kind, host, step string) event.Event {
 	return event.Event{Kind: kind, Host: host, Step: step}
 }
 
-func saying(v event.Event, message string) event.Event {
+func withMessage(v event.Event, message string) event.Event {
 	v.Message = message
 	return v
 }
 
-func erring(v event.Event, err string) event.Event {
+func withError(v event.Event, err string) event.Event {
 	v.Error = err
 	return v
 }
@@ -61,28 +61,28 @@ const refused = "http-answers kube-apiserver: kube-apiserver: dial tcp 10.0.0.11
 func fiveHosts() *story {
 	s := newStory()
 	for _, h := range []string{"cp2", "w10", "w9", "cp1", "w8"} {
-		s.say(saying(of(event.HostConnecting, h, ""), "connecting"))
+		s.send(withMessage(newEvent(event.HostConnecting, h, ""), "connecting"))
 	}
 	s.after(1)
-	s.say(erring(of(event.HostFailed, "w10", ""),
+	s.send(withError(newEvent(event.HostFailed, "w10", ""),
 		"w10: dialling 10.0.0.30:22: connect: no route to host. Is it on, and is the address right?"))
 	for _, h := range []string{"cp1", "cp2", "w9", "w8"} {
-		s.say(of(event.HostConnected, h, ""))
+		s.send(newEvent(event.HostConnected, h, ""))
 	}
 	s.after(2)
-	s.say(event.Event{Kind: event.RoundStarted, Total: 40}, of(event.StepStarted, "w8", "host preparation"),
-		of(event.StepStarted, "w9", "container runtime"))
-	s.say(of(event.StepStarted, "cp2", "images"), of(event.StepStarted, "cp2", "kubelet"))
+	s.send(event.Event{Kind: event.RoundStarted, Total: 40}, newEvent(event.StepStarted, "w8", "host preparation"),
+		newEvent(event.StepStarted, "w9", "container runtime"))
+	s.send(newEvent(event.StepStarted, "cp2", "images"), newEvent(event.StepStarted, "cp2", "kubelet"))
 	s.after(30)
-	s.say(of(event.StepDone, "w9", "container runtime"), of(event.StepStarted, "cp1", "control plane"))
-	s.say(erring(of(event.StepFailed, "w8", "host preparation"),
-		"packages apt: no room on /var: 12 MB are free, and 220 MB are needed"), of(event.StepSkipped, "w8", "images"))
-	s.say(event.Event{Kind: event.ResourceStarted, Host: "cp2", Step: "images", Resource: "images containerd"})
-	s.say(event.Event{Kind: event.ResourceProgress, Host: "cp2", Step: "images",
+	s.send(newEvent(event.StepDone, "w9", "container runtime"), newEvent(event.StepStarted, "cp1", "control plane"))
+	s.send(withError(newEvent(event.StepFailed, "w8", "host preparation"),
+		"packages apt: no room on /var: 12 MB are free, and 220 MB are needed"), newEvent(event.StepSkipped, "w8", "images"))
+	s.send(event.Event{Kind: event.ResourceStarted, Host: "cp2", Step: "images", Resource: "images containerd"})
+	s.send(event.Event{Kind: event.ResourceProgress, Host: "cp2", Step: "images",
 		Message: "映像 映像 映像 映像 映像 映像 映像 3 of 9"})
 	s.after(12)
-	s.say(saying(of(event.StepWaiting, "cp1", "control plane"), refused),
-		saying(of(event.StepWaiting, "cp2", "kubelet"), "http-answers kubelet: connection refused"))
+	s.send(withMessage(newEvent(event.StepWaiting, "cp1", "control plane"), refused),
+		withMessage(newEvent(event.StepWaiting, "cp2", "kubelet"), "http-answers kubelet: connection refused"))
 	s.waits([]run.Wait{{Step: plan.StepID{Host: "w9", Name: "kubelet"}, For: "cp1 cluster objects",
 		Of: []plan.StepID{{Host: "cp1", Name: "cluster objects"}}}})
 	s.after(3)
@@ -99,41 +99,41 @@ func manyHosts() *story {
 		return fmt.Sprintf("worker%d", i-2)
 	}
 	for i := range 500 {
-		s.say(saying(of(event.HostConnecting, name(i), ""), "connecting"))
+		s.send(withMessage(newEvent(event.HostConnecting, name(i), ""), "connecting"))
 	}
 	s.after(3)
 	for i := range 500 {
 		if i == 77 || i == 78 {
-			s.say(erring(of(event.HostFailed, name(i), ""),
+			s.send(withError(newEvent(event.HostFailed, name(i), ""),
 				"it took the connection, but said nothing for 15s. Is it sshd that answers there, and is it well?"))
 			continue
 		}
-		s.say(of(event.HostConnected, name(i), ""))
+		s.send(newEvent(event.HostConnected, name(i), ""))
 	}
 	s.after(4)
-	s.say(event.Event{Kind: event.RoundStarted, Total: 4000})
+	s.send(event.Event{Kind: event.RoundStarted, Total: 4000})
 	var waits []run.Wait
 	for i := range 500 {
 		switch h := name(i); {
 		case i == 77 || i == 78:
 		case i == 0:
-			s.say(of(event.StepStarted, h, "control plane"), saying(of(event.StepWaiting, h, "control plane"), refused))
+			s.send(newEvent(event.StepStarted, h, "control plane"), withMessage(newEvent(event.StepWaiting, h, "control plane"), refused))
 		case i < 20: // nothing to do
 		case i < 60:
-			s.say(of(event.StepStarted, h, "images"), of(event.StepDone, h, "images"))
+			s.send(newEvent(event.StepStarted, h, "images"), newEvent(event.StepDone, h, "images"))
 		case i < 64:
-			s.say(of(event.StepStarted, h, "kubelet"), erring(of(event.StepFailed, h, "kubelet"),
+			s.send(newEvent(event.StepStarted, h, "kubelet"), withError(newEvent(event.StepFailed, h, "kubelet"),
 				"file /var/lib/kubelet/config.yaml: read-only file system"))
 		case i < 66:
-			s.say(saying(of(event.StepSkipped, h, "node"), "cp3 control plane: cp3 control plane: no quorum"))
+			s.send(withMessage(newEvent(event.StepSkipped, h, "node"), "cp3 control plane: cp3 control plane: no quorum"))
 		case i < 190:
 			if i%10 == 0 {
 				s.after(1)
 			}
 			step := []string{"host preparation", "container runtime", "images"}[i%3]
-			s.say(of(event.StepStarted, h, step), event.Event{Kind: event.ResourceStarted, Host: h, Step: step,
+			s.send(newEvent(event.StepStarted, h, step), event.Event{Kind: event.ResourceStarted, Host: h, Step: step,
 				Resource: "program containerd"})
-			s.say(event.Event{Kind: event.ResourceProgress, Host: h, Step: step, Message: fmt.Sprintf("%d %%", i%100)})
+			s.send(event.Event{Kind: event.ResourceProgress, Host: h, Step: step, Message: fmt.Sprintf("%d %%", i%100)})
 		case i < 450:
 			waits = append(waits, run.Wait{Step: plan.StepID{Host: h, Name: "kubelet"}, For: "cp1 cluster objects",
 				Of: []plan.StepID{{Host: "cp1", Name: "cluster objects"}}})
@@ -185,11 +185,11 @@ func TestRows(t *testing.T) {
 func TestRowsFit(t *testing.T) {
 	connecting := newStory()
 	for i := range 30 {
-		connecting.say(saying(of(event.HostConnecting, fmt.Sprintf("m%d", i), ""),
+		connecting.send(withMessage(newEvent(event.HostConnecting, fmt.Sprintf("m%d", i), ""),
 			"uploading the agent: 2.6 MB of 23.5 MB"))
 	}
 	interrupted := manyHosts()
-	interrupted.say(event.Event{Kind: event.RunInterrupted})
+	interrupted.send(event.Event{Kind: event.RunInterrupted})
 	for i, s := range []*story{newStory(), connecting, fiveHosts(), manyHosts(), interrupted} {
 		for width := 1; width < 210; width += 1 + width/4 {
 			for height := 1; height < 60; height++ {
@@ -216,98 +216,98 @@ func TestHosts(t *testing.T) {
 		tell func(s *story)
 		want string
 	}{
-		{"connecting", func(s *story) { s.say(saying(of(event.HostConnecting, "m", ""), "uploading")) },
+		{"connecting", func(s *story) { s.send(withMessage(newEvent(event.HostConnecting, "m", ""), "uploading")) },
 			"7s|connecting|uploading"},
-		{"answered", func(s *story) { s.say(of(event.HostConnected, "m", "")) }, "|answered|"},
-		{"unreachable", func(s *story) { s.say(erring(of(event.HostFailed, "m", ""), "m: no route")) },
+		{"answered", func(s *story) { s.send(newEvent(event.HostConnected, "m", "")) }, "|answered|"},
+		{"unreachable", func(s *story) { s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route")) },
 			"7s|no answer|no route"},
 		{"reconnecting while unreachable", func(s *story) {
-			s.say(erring(of(event.HostFailed, "m", ""), "m: no route"), saying(of(event.HostConnecting, "m", ""),
+			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"), withMessage(newEvent(event.HostConnecting, "m", ""),
 				"connecting"))
 		}, "7s|no answer|no route"},
 		{"back", func(s *story) {
-			s.say(erring(of(event.HostFailed, "m", ""), "m: no route"), of(event.HostConnected, "m", ""),
+			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"), newEvent(event.HostConnected, "m", ""),
 				event.Event{Kind: event.RoundStarted, Total: 3})
 		}, "|nothing to do|"},
-		{"lost", func(s *story) { s.say(of(event.HostConnected, "m", ""), of(event.HostLost, "m", "")) },
+		{"lost", func(s *story) { s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.HostLost, "m", "")) },
 			"7s|connecting|connecting again"},
 		{"in progress", func(s *story) {
-			s.say(of(event.StepStarted, "m", "etcd"), of(event.StepStarted, "m", "images"))
+			s.send(newEvent(event.StepStarted, "m", "etcd"), newEvent(event.StepStarted, "m", "images"))
 		}, "7s|etcd|"},
 		{"working on a resource", func(s *story) {
-			s.say(of(event.StepStarted, "m", "etcd"), event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd",
+			s.send(newEvent(event.StepStarted, "m", "etcd"), event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd",
 				Resource: "file a"})
 		}, "7s|etcd|file a"},
 		{"not healthy yet", func(s *story) {
-			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepWaiting, "m", "etcd"), "no"))
+			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepWaiting, "m", "etcd"), "no"))
 		}, "7s|etcd|waiting: no"},
 		{"retrying", func(s *story) {
-			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepRetried, "m", "etcd"), "locked"))
+			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"))
 		}, "7s|etcd|trying again: locked"},
 		{"progress after a retry", func(s *story) {
-			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepRetried, "m", "etcd"), "locked"),
+			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"),
 				event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd", Resource: "file a"})
 		}, "7s|etcd|file a"},
 		{"between two steps", func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 3}, of(event.StepStarted, "m", "etcd"))
+			s.send(event.Event{Kind: event.RoundStarted, Total: 3}, newEvent(event.StepStarted, "m", "etcd"))
 			s.after(7)
-			s.say(of(event.StepDone, "m", "etcd"))
+			s.send(newEvent(event.StepDone, "m", "etcd"))
 			s.after(-7)
 		}, "|etcd|done"},
 		{"done", func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 3}, of(event.StepStarted, "m", "etcd"),
-				of(event.StepDone, "m", "etcd"))
+			s.send(event.Event{Kind: event.RoundStarted, Total: 3}, newEvent(event.StepStarted, "m", "etcd"),
+				newEvent(event.StepDone, "m", "etcd"))
 		}, "|done|"},
 		{"failed", func(s *story) {
-			s.say(of(event.StepStarted, "m", "a"), erring(of(event.StepFailed, "m", "a"), "m: no"),
-				erring(of(event.StepFailed, "m", "b"), "no"))
+			s.send(newEvent(event.StepStarted, "m", "a"), withError(newEvent(event.StepFailed, "m", "a"), "m: no"),
+				withError(newEvent(event.StepFailed, "m", "b"), "no"))
 		}, "|FAILED|a: no (and 1 more)"},
 		{"failure is cleared in the next round", func(s *story) {
-			s.say(of(event.StepStarted, "m", "a"), erring(of(event.StepFailed, "m", "a"), "no"),
+			s.send(newEvent(event.StepStarted, "m", "a"), withError(newEvent(event.StepFailed, "m", "a"), "no"),
 				event.Event{Kind: event.RoundStarted, Total: 1})
 		}, "|nothing to do|"},
-		{"skipped", func(s *story) { s.say(saying(of(event.StepSkipped, "m", "a"), "cp etcd: no")) },
+		{"skipped", func(s *story) { s.send(withMessage(newEvent(event.StepSkipped, "m", "a"), "cp etcd: no")) },
 			"|not begun|cp etcd: no"},
 		{"waits for a step that has not started", func(s *story) { s.waits([]run.Wait{waits}) },
 			"7s|kubelet|waits for cp joining"},
 		{"waits for a step", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "cp", "joining"))
+			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "joining"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: in progress"},
 		{"waits for a step that waits", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "cp", "joining"),
-				saying(of(event.StepWaiting, "cp", "joining"), "no"))
+			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "joining"),
+				withMessage(newEvent(event.StepWaiting, "cp", "joining"), "no"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: waiting: no"},
 		{"waits for a step queued behind another", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "cp", "etcd"))
+			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "etcd"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: cp etcd: in progress"},
 		{"waits for a host that waits", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "c2", "etcd"))
+			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "c2", "etcd"))
 			s.waits([]run.Wait{waits, {Step: other, For: "most", Of: []plan.StepID{{Host: "c3", Name: "etcd"},
 				{Host: "c2", Name: "etcd"}}}})
 		}, "7s|kubelet|waits for cp joining: c2 etcd: in progress"},
 		{"waits for a host without a slot", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""))
+			s.send(newEvent(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "a slot", Why: "one at once"}})
 		}, "7s|kubelet|waits for cp joining: cp joining waits for a slot: one at once"},
 		{"waits for an unreachable host", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""), erring(of(event.HostFailed, "cp", ""), "no route"))
+			s.send(newEvent(event.HostConnected, "m", ""), withError(newEvent(event.HostFailed, "cp", ""), "no route"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: cp does not answer: no route"},
 		{"wait for each other", func(s *story) {
-			s.say(of(event.HostConnected, "m", ""))
+			s.send(newEvent(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "m kubelet", Of: []plan.StepID{m}}})
 		}, "7s|kubelet|waits for cp joining"},
 		{"starts before the wait is reported", func(s *story) {
-			s.say(of(event.StepStarted, "m", "kubelet"))
+			s.send(newEvent(event.StepStarted, "m", "kubelet"))
 			s.waits([]run.Wait{waits})
-			s.say(of(event.StepDone, "m", "kubelet"))
+			s.send(newEvent(event.StepDone, "m", "kubelet"))
 		}, "|done|"},
 		{"interrupted while waiting", func(s *story) {
 			s.waits([]run.Wait{waits})
-			s.say(event.Event{Kind: event.RunInterrupted})
+			s.send(event.Event{Kind: event.RunInterrupted})
 		}, "|kubelet|begins no more"},
 	} {
 		s := newStory()
@@ -318,7 +318,7 @@ func TestHosts(t *testing.T) {
 		if got := l.elapsed + "|" + l.what + "|" + l.text; got != c.want {
 			t.Errorf("%s: row = %q, want %q", c.what, got, c.want)
 		}
-		if l.more != max(0, len(s.hosts["m"].inHand)-1) {
+		if l.more != max(0, len(s.hosts["m"].running)-1) {
 			t.Errorf("%s: %d more steps are in progress", c.what, l.more)
 		}
 		if l.red != strings.Contains("FAILED no answer", l.what) {
@@ -333,23 +333,23 @@ func TestHead(t *testing.T) {
 		want string
 	}{
 		{func(*story) {}, "apply prod, 7s: looking at hosts"},
-		{func(s *story) { s.say(of(event.HostConnecting, "m", "")) }, "apply prod, 7s: looking at hosts"},
-		{func(s *story) { s.say(saying(of(event.HostConnecting, "m", ""), "connecting")) },
+		{func(s *story) { s.send(newEvent(event.HostConnecting, "m", "")) }, "apply prod, 7s: looking at hosts"},
+		{func(s *story) { s.send(withMessage(newEvent(event.HostConnecting, "m", ""), "connecting")) },
 			"apply prod, 7s: connecting to hosts"},
 		{func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 2}, of(event.StepStarted, "m", "a"))
+			s.send(event.Event{Kind: event.RoundStarted, Total: 2}, newEvent(event.StepStarted, "m", "a"))
 		}, "apply prod, 7s: 0 of 2 steps done"},
 		{func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 1}, of(event.StepStarted, "m", "a"),
-				of(event.StepDone, "m", "a"))
+			s.send(event.Event{Kind: event.RoundStarted, Total: 1}, newEvent(event.StepStarted, "m", "a"),
+				newEvent(event.StepDone, "m", "a"))
 		}, "apply prod, 7s: 1 of 1 step done, looking again"},
 		{func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 1}, of(event.StepFailed, "m", "a"),
+			s.send(event.Event{Kind: event.RoundStarted, Total: 1}, newEvent(event.StepFailed, "m", "a"),
 				event.Event{Kind: event.RoundStarted, Total: 5})
-			s.say(of(event.StepFailed, "m", "a"), of(event.StepSkipped, "m", "b"), of(event.StepSkipped, "m", "c"))
+			s.send(newEvent(event.StepFailed, "m", "a"), newEvent(event.StepSkipped, "m", "b"), newEvent(event.StepSkipped, "m", "c"))
 		}, "apply prod, 7s: 0 of 5 steps done, 1 failed, 2 not begun, round 2"},
 		{func(s *story) {
-			s.say(event.Event{Kind: event.RoundStarted, Total: 4}, of(event.StepStarted, "m", "a"),
+			s.send(event.Event{Kind: event.RoundStarted, Total: 4}, newEvent(event.StepStarted, "m", "a"),
 				event.Event{Kind: event.RunInterrupted})
 		}, "apply prod, 7s: interrupted, finishing 1 step in progress, 0 of 4 steps done"},
 		{func(s *story) { s.after(3600) }, "apply prod, 1h00m: looking at hosts"},
@@ -369,7 +369,7 @@ func BenchmarkBoard(b *testing.B) {
 	s := manyHosts()
 	for b.Loop() {
 		for i := range 10 {
-			s.say(event.Event{Kind: event.ResourceProgress, Host: fmt.Sprintf("worker%d", 70+i), Step: "images",
+			s.send(event.Event{Kind: event.ResourceProgress, Host: fmt.Sprintf("worker%d", 70+i), Step: "images",
 				Message: "x"})
 		}
 		s.rows(s.now, 80, 24)

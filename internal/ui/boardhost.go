@@ -23,7 +23,7 @@ type hostLine struct {
 // line returns the row that describes a host's current state.
 func (b *board) line(h *boardHost, now time.Time) hostLine {
 	l := hostLine{name: h.name}
-	switch b.condition(h, now) {
+	switch b.state(h, now) {
 	case failing:
 		l.what, l.text, l.stuck, l.red = "FAILED", h.failures[0], true, true
 		if more := len(h.failures) - 1; more > 0 {
@@ -32,13 +32,13 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 	case unreachable:
 		l.elapsed, l.what, l.text, l.stuck, l.red = Elapsed(now.Sub(h.since)), "unreachable", h.unreachable, true, true
 	case working:
-		if len(h.inHand) == 0 {
+		if len(h.running) == 0 {
 			l.what, l.text = h.last, "done"
 			break
 		}
-		s := h.inHand[0]
+		s := h.running[0]
 		l.elapsed, l.what = Elapsed(now.Sub(s.since)), plan.DisplayName(s.name)
-		l.more, l.text, l.stuck = len(h.inHand)-1, s.text(), s.waits
+		l.more, l.text, l.stuck = len(h.running)-1, s.text(), s.waits
 	case connecting:
 		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "connecting"
 		if h.connecting != l.what {
@@ -64,7 +64,7 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 }
 
 // text returns the step's current resource and progress message.
-func (s handStep) text() string {
+func (s runningStep) text() string {
 	switch {
 	case s.resource == "":
 		return s.message
@@ -129,7 +129,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		if l.stuck && strings.HasSuffix(rows[i].Text, ellipsis) {
 			add(l.name, l.what, l.text, l.red)
 		}
-		for k, s := range b.hosts[l.name].inHand {
+		for k, s := range b.hosts[l.name].running {
 			if k > 0 && s.waits && !l.red {
 				add(l.name, plan.DisplayName(s.name), s.text(), false)
 			}

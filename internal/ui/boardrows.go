@@ -8,10 +8,10 @@ import (
 )
 
 // hostState classifies a host for the display.
-type condition int
+type hostState int
 
 const (
-	failing     condition = iota // one of its steps failed
+	failing     hostState = iota // one of its steps failed
 	unreachable                  // it cannot be reached
 	working                      // a step is running or has only just ended
 	connecting                   // a connection is being opened
@@ -23,15 +23,15 @@ const (
 
 // workingGrace is how long a host is still shown as working after a step ends, because its next step is reported
 // slightly later.
-const moment = 300 * time.Millisecond
+const workingGrace = 300 * time.Millisecond
 
-func (b *board) condition(h *boardHost, now time.Time) condition {
+func (b *board) state(h *boardHost, now time.Time) hostState {
 	switch {
 	case len(h.failures) > 0:
 		return failing
 	case h.unreachable != "":
 		return unreachable
-	case len(h.inHand) > 0:
+	case len(h.running) > 0:
 		return working
 	case h.connecting != "":
 		return connecting
@@ -39,7 +39,7 @@ func (b *board) condition(h *boardHost, now time.Time) condition {
 		return waiting
 	case h.skipped != "":
 		return leftOut
-	case h.done > 0 && b.done+b.failed+b.skipped < b.total && now.Sub(h.since) < moment:
+	case h.done > 0 && b.done+b.failed+b.skipped < b.total && now.Sub(h.since) < workingGrace:
 		return working
 	case h.done > 0:
 		return finished
@@ -70,16 +70,16 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	sum := b.sum(now, width, room)
 	rows = append(rows, sum[:min(len(sum), room)]...)
 	if room -= len(sum) + 1; room > 0 {
-		rows = append(append(rows, Row{}), b.telling(now, width, room)...)
+		rows = append(append(rows, Row{}), b.notableHosts(now, width, room)...)
 	}
 	return rows
 }
 
 // head returns the headline with the run's overall progress.
 func (b *board) head(now time.Time) string {
-	inHand, connects := 0, 0
+	active, connects := 0, 0
 	for _, h := range b.hosts {
-		inHand += len(h.inHand)
+		active += len(h.running)
 		if h.connecting != "" && h.unreachable == "" {
 			connects++
 		}
@@ -87,7 +87,7 @@ func (b *board) head(now time.Time) string {
 	var parts []string
 	switch {
 	case b.interrupted:
-		parts = append(parts, "interrupted, waiting for "+count(inHand, "step")+" to finish")
+		parts = append(parts, "interrupted, waiting for "+count(active, "step")+" to finish")
 	case b.round == 0 && connects > 0:
 		parts = append(parts, "connecting to hosts")
 	case b.round == 0:
@@ -107,7 +107,7 @@ func (b *board) head(now time.Time) string {
 	if b.round > 1 {
 		parts = append(parts, fmt.Sprintf("round %d", b.round))
 	}
-	if b.round > 0 && inHand == 0 && b.done+b.failed+b.skipped >= b.total && !b.interrupted {
+	if b.round > 0 && active == 0 && b.done+b.failed+b.skipped >= b.total && !b.interrupted {
 		parts = append(parts, "checking the result")
 	}
 	return fmt.Sprintf("%s, %s: %s", b.what, Elapsed(now.Sub(b.start)), strings.Join(parts, ", "))

@@ -13,10 +13,10 @@ import (
 
 // sum returns rows that count the hosts in each state. It shortens the list of waits to fit into room rows.
 func (b *board) sum(now time.Time, width, room int) []Row {
-	of := map[condition][]*boardHost{}
+	of := map[hostState][]*boardHost{}
 	for _, name := range b.names {
 		h := b.hosts[name]
-		c := b.condition(h, now)
+		c := b.state(h, now)
 		of[c] = append(of[c], h)
 	}
 	format := "  %-13s %5s  %s"
@@ -75,8 +75,8 @@ func tally(hosts []*boardHost) string {
 	n := map[string]int{}
 	for _, h := range hosts {
 		switch {
-		case len(h.inHand) > 0:
-			n[plan.DisplayName(h.inHand[0].name)]++
+		case len(h.running) > 0:
+			n[plan.DisplayName(h.running[0].name)]++
 		case h.connecting != "":
 			n["connecting"]++
 		default:
@@ -147,27 +147,27 @@ func (b *board) waitGroups(hosts []*boardHost) []*waitGroup {
 
 // notableHosts returns rows for the most relevant hosts: failed and unreachable ones first, then those that have been
 // busy longest.
-func (b *board) telling(now time.Time, width, room int) []Row {
+func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	var wrong, busy []*boardHost
 	for _, name := range b.names {
 		h := b.hosts[name]
-		switch b.condition(h, now) {
+		switch b.state(h, now) {
 		case failing, unreachable:
 			wrong = append(wrong, h)
 		case working, connecting:
-			if len(h.inHand) > 0 || h.connecting != "" {
+			if len(h.running) > 0 || h.connecting != "" {
 				busy = append(busy, h)
 			}
 		}
 	}
 	begun := func(h *boardHost) time.Time {
-		if len(h.inHand) > 0 {
-			return h.inHand[0].since
+		if len(h.running) > 0 {
+			return h.running[0].since
 		}
 		return h.since
 	}
 	slices.SortStableFunc(wrong,
-		func(x, y *boardHost) int { return cmp.Compare(b.condition(x, now), b.condition(y, now)) })
+		func(x, y *boardHost) int { return cmp.Compare(b.state(x, now), b.state(y, now)) })
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
 	// Leave room for busy hosts, even if many have failed.
 	shown := min(len(wrong), max(room-len(busy), room*2/3))

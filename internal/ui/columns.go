@@ -10,7 +10,7 @@ import (
 
 // RuneWidth returns the number of terminal columns that a character occupies: two for wide characters such as Chinese,
 // and zero for combining characters.
-func ColumnsOf(r rune) int {
+func RuneWidth(r rune) int {
 	switch {
 	case r < 0x300: // neither wide nor combining
 		return 1
@@ -28,7 +28,7 @@ func ColumnsOf(r rune) int {
 func columns(s string) int {
 	n := 0
 	for _, r := range s {
-		n += ColumnsOf(r)
+		n += RuneWidth(r)
 	}
 	return n
 }
@@ -69,7 +69,7 @@ func Cut(s string, n int) string {
 		if used < n {
 			fits = i
 		}
-		if used += ColumnsOf(r); used > n {
+		if used += RuneWidth(r); used > n {
 			if n < 1 {
 				return ""
 			}
@@ -100,11 +100,11 @@ func foldAll(s string, n int) []string {
 		}
 		line, used = "", 0
 		for _, r := range word {
-			if c := ColumnsOf(r); used+c > n && used > 0 {
+			if c := RuneWidth(r); used+c > n && used > 0 {
 				lines = append(lines, line)
 				line, used = "", 0
 			}
-			line, used = line+string(r), used+ColumnsOf(r)
+			line, used = line+string(r), used+RuneWidth(r)
 		}
 	}
 	return append(lines, line)

@@ -44,7 +44,7 @@ func newLines(write func(event.Event)) *lines {
 			case <-ctx.Done():
 				return
 			case now := <-tick.C:
-				l.tell(now)
+				l.reportLongWaits(now)
 			}
 		}
 	})
@@ -82,7 +82,7 @@ func (l *lines) Waits(list []run.Wait) {
 }
 
 // reportLongWaits writes an event for each long wait that has not been reported yet.
-func (l *lines) tell(now time.Time) {
+func (l *lines) reportLongWaits(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, w := range l.waits {

@@ -59,7 +59,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	switch {
 	case len(old) == 0:
 	case r.below:
-		fmt.Fprintf(&b, upRows, r.taken(width))
+		fmt.Fprintf(&b, upRows, r.wrappedHeight(width))
 	case !resized:
 		b.WriteString(goToSaved) // key presses may have moved the cursor
 	}
@@ -122,7 +122,7 @@ func (r *region) write(b *bytes.Buffer, row Row) {
 
 // wrappedHeight returns the number of rows that the last frame occupies after a resize to the given width. Most
 // terminals rewrap lines that are too wide.
-func (r *region) taken(width int) int {
+func (r *region) wrappedHeight(width int) int {
 	n := 0
 	for _, row := range r.rows {
 		n += max(1, (columns(row.Text)+width-1)/max(1, width))

@@ -110,7 +110,7 @@ func (s *screen) down() {
 }
 
 func (s *screen) put(r rune) {
-	n := ColumnsOf(r)
+	n := RuneWidth(r)
 	if s.x+n > s.width {
 		if s.nowrap {
 			s.x = s.width - n

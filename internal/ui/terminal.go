@@ -57,7 +57,7 @@ func (t *terminal) Event(v event.Event) {
 		t.mu.Unlock()
 		return
 	}
-	t.stays = append(t.stays, staying(v)...)
+	t.stays = append(t.stays, permanentRows(v)...)
 	t.board.event(v)
 	t.changed = true
 	t.mu.Unlock()

@@ -50,12 +50,12 @@ func TestTerminal(t *testing.T) {
 			}
 		}
 		v.send(event.Event{Kind: event.RunStarted, Message: "apply prod"})
-		v.send(saying(of(event.HostConnecting, "m1", ""), "uploading"))
+		v.send(withMessage(newEvent(event.HostConnecting, "m1", ""), "uploading"))
 		has("while it connects", "apply prod, 0s: connecting to hosts", "m1      0s  connecting: uploading")
-		v.send(of(event.HostConnected, "m1", ""))
-		v.send(erring(of(event.HostFailed, "m2", ""), "m2: unreachable"))
+		v.send(newEvent(event.HostConnected, "m1", ""))
+		v.send(withError(newEvent(event.HostFailed, "m2", ""), "m2: unreachable"))
 		v.send(event.Event{Kind: event.RoundStarted, Total: 3})
-		v.send(of(event.StepStarted, "m1", "runtime"))
+		v.send(newEvent(event.StepStarted, "m1", "runtime"))
 		v.send(event.Event{Kind: event.ResourceStarted, Host: "m1", Step: "runtime", Resource: "program containerd"})
 		v.send(event.Event{Kind: event.ResourceProgress, Host: "m1", Step: "runtime", Resource: "program containerd",
 			Message: "40 %"})
@@ -75,7 +75,7 @@ func TestTerminal(t *testing.T) {
 		has("with a note", "m1:  [2Jhello\nsecond\n\napply prod")
 		// More hosts than rows.
 		for i := range 500 {
-			v.send(of(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
+			v.send(newEvent(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
 		}
 		has("with 500 hosts", "running         501  runtime 501", "not answering     1  m2")
 		if n := strings.Count(v.shows(), "\n"); n >= 10 {
@@ -86,7 +86,7 @@ func TestTerminal(t *testing.T) {
 			t.Errorf("paused:\n%s", got)
 		}
 		_, _ = v.Write([]byte("Apply it? [y/N] y\r\n"))
-		v.send(erring(of(event.HostFailed, "m5", ""), "m5: unreachable"))
+		v.send(withError(newEvent(event.HostFailed, "m5", ""), "m5: unreachable"))
 		v.Resume()
 		has("again", "m5: FAILED: unreachable\n\napply prod")
 		v.send(event.Event{Kind: event.RunDone})
@@ -95,7 +95,7 @@ func TestTerminal(t *testing.T) {
 		}
 		v.Close()
 		v.Close()
-		v.send(of(event.StepStarted, "m1", "runtime"))
+		v.send(newEvent(event.StepStarted, "m1", "runtime"))
 		var all string
 		for _, l := range append(v.history, v.screen.text()...) {
 			all += strings.TrimRight(l, " ") + "\n"
@@ -113,7 +113,7 @@ func TestInterruptedTerminal(t *testing.T) {
 		defer v.Close()
 		v.send(event.Event{Kind: event.RunStarted, Message: "apply prod"})
 		v.send(event.Event{Kind: event.RoundStarted, Total: 3})
-		v.send(of(event.StepStarted, "m1", "runtime"))
+		v.send(newEvent(event.StepStarted, "m1", "runtime"))
 		v.shows()
 		v.send(event.Event{Kind: event.RunInterrupted, Message: run.InterruptedMessage})
 		v.shows()
@@ -175,7 +175,7 @@ func TestStoppedTerminal(t *testing.T) {
 		v := newTerminal(s, true, func() (int, int) { return 80, 24 })
 		v.Event(event.Event{Kind: event.RunStarted, Message: "apply prod"})
 		time.Sleep(2 * frameTime)
-		v.Event(of(event.StepStarted, "m1", "runtime"))
+		v.Event(newEvent(event.StepStarted, "m1", "runtime"))
 		v.Waits(nil)
 		close(s.again)
 		v.Close()
@@ -193,7 +193,7 @@ func TestShow(t *testing.T) {
 			return []Row{{}, {Text: fmt.Sprintf("looked %s ago, %dx%d", Elapsed(now.Sub(since)), width, height)}}
 		})
 		time.Sleep(2 * time.Second)
-		v.send(of(event.HostLost, "m1", ""))
+		v.send(newEvent(event.HostLost, "m1", ""))
 		if got, want := v.shows(),
 			"m1: the connection was lost; connecting again\n\nlooked 2s ago, 70x10"; got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

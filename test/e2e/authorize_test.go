@@ -17,7 +17,7 @@ func TestAuthorize(t *testing.T) {
 		h.write(t, "cluster.yaml", "apiVersion: "+v1alpha1.APIVersion+"\nkind: Cluster\nname: c\nssh: {user: ops}\n"+
 			"hosts:\n- {name: m2, address: db_1, roles: [control-plane, etcd, worker]"+list)
 	}
-	says := func(code int, want string, args ...string) {
+	expect := func(code int, want string, args ...string) {
 		t.Helper()
 		o := run(t, "env", h.command(append([]string{kubewright}, args...)...)...)
 		t.Logf("%q\n%s%s", args, o.stderr, o.stdout)
@@ -25,7 +25,7 @@ func TestAuthorize(t *testing.T) {
 			t.Errorf("exit code %d; expected %d and %q", o.code, code, want)
 		}
 	}
-	is := func(got, want string) {
+	equal := func(got, want string) {
 		t.Helper()
 		if got != want {
 			t.Errorf("got %q, expected %q", got, want)
@@ -35,30 +35,30 @@ func TestAuthorize(t *testing.T) {
 	const keys = "/home/ops/.ssh/authorized_keys"
 
 	hosts(", ssh: {bastion: ops@$M1}}")
-	says(1, "no key to install", "authorize", right, "--accept-new-host-keys")
+	expect(1, "no key to install", "authorize", right, "--accept-new-host-keys")
 	key := h.sh(t, "rm known_hosts; ssh-keygen -qt ed25519 -N '' -C kubewright -f id_ed25519; cat id_ed25519.pub")
-	says(1, "host key unknown", "authorize", right)
+	expect(1, "host key unknown", "authorize", right)
 	h.write(t, "known_hosts", "$M1 "+key)
-	says(1, "host key changed", "authorize", right, "--accept-new-host-keys")
+	expect(1, "host key changed", "authorize", right, "--accept-new-host-keys")
 	h.sh(t, "rm known_hosts; test ! -e asked")
-	says(1, `"kubewright authorize"`, "status", "--accept-new-host-keys")
-	says(1, "use --password-command", "authorize")
-	says(1, "printed nothing", "authorize", "--password-command=true")
-	says(1, "the password was rejected", "authorize", "--password-command=echo wrong")
+	expect(1, `"kubewright authorize"`, "status", "--accept-new-host-keys")
+	expect(1, "use --password-command", "authorize")
+	expect(1, "printed nothing", "authorize", "--password-command=true")
+	expect(1, "the password was rejected", "authorize", "--password-command=echo wrong")
 
 	// m1 has no ~/.ssh. m2 has a world-writable authorized_keys whose last line is a comment without a newline.
 	h.on(t, "m1", "rm -r ~ops/.ssh")
 	h.on(t, "m2", "printf '# "+key+"' >"+keys+"; chmod -R 777 ~ops/.ssh; cd /usr/sbin; "+
 		`printf '#!/bin/sh\necho "$@" >/tmp/labelled' >restorecon; chmod 755 restorecon`)
-	says(0, "m2: installed key SHA256:", "authorize", right, "--accept-new-host-keys")
-	says(0, "m2: already accepts a key", "authorize", right)
-	is(h.sh(t, "cat asked"), h.sh(t, "echo ops@$M1; echo ops@m2"))
+	expect(0, "m2: installed key SHA256:", "authorize", right, "--accept-new-host-keys")
+	expect(0, "m2: already accepts a key", "authorize", right)
+	equal(h.sh(t, "cat asked"), h.sh(t, "echo ops@$M1; echo ops@m2"))
 	const look = "stat -c '%a %U' ~ops/.ssh " + keys + "; cat " + keys
-	is(h.on(t, "m1", look), "700 ops\n600 ops\n"+key)
-	is(h.on(t, "m2", look), "700 ops\n600 ops\n# "+key+"\n"+key)
-	is(h.on(t, "m2", "cat /tmp/labelled"), "-F .ssh .ssh/authorized_keys")
-	is(h.sh(t, "ssh -F config -i id_ed25519 -oBatchMode=yes ops@db_1 hostname"), "m2")
-	says(0, "address: db_1", "init", "-", "--look", "--hosts=db_1", "--user=ops", "--sudo-password-command=echo ops")
+	equal(h.on(t, "m1", look), "700 ops\n600 ops\n"+key)
+	equal(h.on(t, "m2", look), "700 ops\n600 ops\n# "+key+"\n"+key)
+	equal(h.on(t, "m2", "cat /tmp/labelled"), "-F .ssh .ssh/authorized_keys")
+	equal(h.sh(t, "ssh -F config -i id_ed25519 -oBatchMode=yes ops@db_1 hostname"), "m2")
+	expect(0, "address: db_1", "init", "-", "--look", "--hosts=db_1", "--user=ops", "--sudo-password-command=echo ops")
 
 	// On a terminal, there is one password prompt for both hosts, and another after a typo.
 	hosts("}\n- {name: m1, address: $M1, roles: [worker]}")
@@ -74,15 +74,15 @@ func TestAuthorize(t *testing.T) {
 	// A key with restrictions in authorized_keys keeps them.
 	restricted := `from="192.0.2.1" ` + key
 	h.on(t, "m2", "echo '"+restricted+"' >"+keys)
-	says(1, "the key was added to ~ops/.ssh/authorized_keys, but", "authorize", right, "-ojson")
-	is(h.on(t, "m2", "cat "+keys), restricted)
+	expect(1, "the key was added to ~ops/.ssh/authorized_keys, but", "authorize", right, "-ojson")
+	equal(h.on(t, "m2", "cat "+keys), restricted)
 
 	h.sshd(t, "m2", "PasswordAuthentication yes\nKbdInteractiveAuthentication yes")
-	says(1, "the password was rejected", "authorize", "--password-command=echo wrong")
-	is(h.on(t, "m2", "journalctl --sync; journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID ssh) | "+
+	expect(1, "the password was rejected", "authorize", "--password-command=echo wrong")
+	equal(h.on(t, "m2", "journalctl --sync; journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID ssh) | "+
 		"grep -cE 'PAM: Authentication failure|Failed password' || true"), "1")
 	h.on(t, "m2", "chage -d 0 ops")
-	says(1, "for more than a password", "authorize", right)
+	expect(1, "for more than a password", "authorize", right)
 	h.sshd(t, "m2", "PasswordAuthentication no\nKbdInteractiveAuthentication no")
-	says(1, "does not accept passwords", "authorize", right)
+	expect(1, "does not accept passwords", "authorize", right)
 }

@@ -75,7 +75,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	check(err)
 	path := filepath.Join(dir, i.Name+".backup")
 	check(os.WriteFile(path, out.Bytes(), 0o600))
-	check(os.WriteFile(filepath.Join(dir, i.Name+backup.InfoEnd), metadata, 0o600))
+	check(os.WriteFile(filepath.Join(dir, i.Name+backup.InfoSuffix), metadata, 0o600))
 	return i, path
 }
 
@@ -133,7 +133,7 @@ func (o operator) storeForgery(t *testing.T, machine, original, keyFile string) 
 	if err := store.Put(t.Context(), i, f); err != nil {
 		t.Fatal(err)
 	}
-	if all := o.kept(t); len(all) < 2 || all[len(all)-1].Name != i.Name || all[len(all)-1].Verdict != backup.Invalid {
+	if all := o.listBackups(t); len(all) < 2 || all[len(all)-1].Name != i.Name || all[len(all)-1].Verdict != backup.Invalid {
 		t.Fatalf("the forged backup is not listed last, as invalid: %+v", all)
 	}
 }

@@ -52,7 +52,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 }
 
 // listBackups returns the existing backups, newest first.
-func (o operator) kept(t *testing.T) (all []converge.KeptBackup) {
+func (o operator) listBackups(t *testing.T) (all []converge.KeptBackup) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(o.run(t, "backup", "list", "--output", "json").stdout), &all); err != nil {
 		t.Fatal(err)
@@ -62,15 +62,15 @@ func (o operator) kept(t *testing.T) (all []converge.KeptBackup) {
 
 // watcher simulates a user's controller that caches the ConfigMaps of a namespace.
 type watcher struct {
-	api    atomic.Pointer[string] // address that new connections go to
-	client *dynamic.DynamicClient
-	knows  func() []string
+	api        atomic.Pointer[string] // address that new connections go to
+	client     *dynamic.DynamicClient
+	cachedKeys func() []string
 }
 
 var configMaps = schema.GroupVersionResource{Version: "v1", Resource: "configmaps"}
 
 // watchConfigMaps starts a watcher that uses the API server on a machine.
-func (o operator) watches(t *testing.T, machine, namespace string) *watcher {
+func (o operator) watchConfigMaps(t *testing.T, machine, namespace string) *watcher {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	o.must(t, "kubeconfig", "-o", file)
@@ -100,7 +100,7 @@ func (o operator) watches(t *testing.T, machine, namespace string) *watcher {
 		}})
 	go informer.RunWithContext(t.Context())
 	cache.WaitForCacheSync(t.Context().Done(), informer.HasSynced)
-	w.knows = func() []string { return slices.Sorted(slices.Values(store.ListKeys())) }
+	w.cachedKeys = func() []string { return slices.Sorted(slices.Values(store.ListKeys())) }
 	return w
 }
 
@@ -110,7 +110,7 @@ func (w *watcher) to(address string) {
 }
 
 // waitForSync waits until the watcher's cache matches the API server, and returns the cached keys.
-func (w *watcher) isRight(t *testing.T, namespace string) []string {
+func (w *watcher) waitForSync(t *testing.T, namespace string) []string {
 	t.Helper()
 	var there []string
 	wait(t, "the cache of a running controller to match the API server", func(ctx context.Context) error {
@@ -123,7 +123,7 @@ func (w *watcher) isRight(t *testing.T, namespace string) []string {
 			there = append(there, namespace+"/"+item.GetName())
 		}
 		slices.Sort(there)
-		if known := w.knows(); !slices.Equal(known, there) {
+		if known := w.cachedKeys(); !slices.Equal(known, there) {
 			return fmt.Errorf("the cache has %v, but the API server has %v", known, there)
 		}
 		return nil
@@ -132,7 +132,7 @@ func (w *watcher) isRight(t *testing.T, namespace string) []string {
 }
 
 // timeUntilAPIReady returns a channel that receives the time until the API server on any of the machines is ready.
-func (o operator) serving(t *testing.T, machines ...string) <-chan time.Duration {
+func (o operator) timeUntilAPIReady(t *testing.T, machines ...string) <-chan time.Duration {
 	start, ready := time.Now(), make(chan time.Duration, 1)
 	client := http.Client{Timeout: time.Second,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
@@ -183,7 +183,7 @@ func TestBackups(t *testing.T) {
 	kube("m1", "create secret generic password --namespace shop --from-literal=is=old")
 
 	o.must(t, "backup", "now")
-	all := o.kept(t)
+	all := o.listBackups(t)
 	if len(all) == 0 || len(all[0].Hosts) != 1 || !slices.Equal(all[0].Stores, []string{"offsite"}) {
 		t.Fatalf("the backups are %+v", all)
 	}
@@ -217,12 +217,12 @@ func TestBackups(t *testing.T) {
 	}
 	o.checkOpenedBackup(t, saved, all[0].Hosts[0])
 
-	w := o.watches(t, "m1", "shop")
+	w := o.watchConfigMaps(t, "m1", "shop")
 	kube("m1", "create configmap changed --namespace shop")
 	o.must(t, "backup", "now")
 	kube("m1", "create configmap after --namespace shop")
 	kube("m1", "delete configmap before --namespace shop")
-	w.isRight(t, "shop")
+	w.waitForSync(t, "shop")
 	// The forgery claims to be the newest backup, and lacks the ConfigMap "changed".
 	o.storeForgery(t, "m5", filepath.Join(o.dir, "saved.backup"), key)
 
@@ -230,7 +230,7 @@ func TestBackups(t *testing.T) {
 		f.machines(t, "kill", m)
 	}
 	cluster("m6 m7 m8")
-	ready := o.serving(t, "m6", "m7", "m8")
+	ready := o.timeUntilAPIReady(t, "m6", "m7", "m8")
 	w.to(o.address(t, "m6"))
 	start := time.Now()
 	if said := o.must(t, "restore", "newest", "--identity", key, "--yes", "--cluster", "e2e"); !strings.Contains(said,
@@ -239,7 +239,7 @@ func TestBackups(t *testing.T) {
 	}
 	t.Logf("restore from the store onto fresh machines: API ready after %.0f s, complete after %.0f s",
 		(<-ready).Seconds(), time.Since(start).Seconds())
-	if there := w.isRight(t, "shop"); !slices.Contains(there, "shop/before") ||
+	if there := w.waitForSync(t, "shop"); !slices.Contains(there, "shop/before") ||
 		!slices.Contains(there, "shop/changed") || slices.Contains(there, "shop/after") {
 		t.Errorf("after the restore, there are %v", there)
 	}
@@ -256,7 +256,7 @@ func TestBackups(t *testing.T) {
 	if got := kube("m6", "get nodes -o name"); strings.Contains(got, "m1") {
 		t.Errorf("the nodes are %s", got)
 	}
-	if got := w.isRight(t, "shop"); !slices.Contains(got, "shop/before") {
+	if got := w.waitForSync(t, "shop"); !slices.Contains(got, "shop/before") {
 		t.Errorf("after an old control plane came back, there are %v", got)
 	}
 }
@@ -290,7 +290,7 @@ func newRestored(t *testing.T, o operator) restored {
 }
 
 // checkRestored verifies that the cluster has the backup's state, then changes it again for the next restore.
-func (r restored) isBack(t *testing.T) {
+func (r restored) checkRestored(t *testing.T) {
 	t.Helper()
 	if got := r.on(t, "m1", kubectl+"get configmaps -o name"); !strings.Contains(got, "/kept") ||
 		strings.Contains(got, "/lost") {
@@ -318,7 +318,7 @@ func (r restored) restoreWithKills(t *testing.T) {
 		t.Logf("it was killed %d times", kills)
 		break
 	}
-	r.isBack(t)
+	r.checkRestored(t)
 }
 
 // restoreOntoOtherHosts restores the same backup repeatedly, onto a different topology each time.
@@ -337,7 +337,7 @@ func (r restored) restoreOntoOtherHosts(t *testing.T) {
 		start := time.Now()
 		r.must(t, "restore", r.saved, "--yes", "--cluster", "e2e", "--force") // most of the hosts are removed
 		t.Logf("%s: %.0f s", c.what, time.Since(start).Seconds())
-		r.isBack(t)
+		r.checkRestored(t)
 	}
 }
 

@@ -101,7 +101,7 @@ func TestBrokenBundle(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	writer := o.writes(t, "m4")
 	store := brokenBundle(t, good)
-	o.wants(t, good, brokenVersion)
+	o.setVersion(t, good, brokenVersion)
 	for _, what := range []string{"apply", "apply again"} {
 		r := o.run(t, "apply", "--yes", "--store", store)
 		said := r.stdout + r.stderr
@@ -119,7 +119,7 @@ func TestBrokenBundle(t *testing.T) {
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kube-apiserver") {
 		t.Errorf("status exits with %d:\n%s", r.code, r.stdout)
 	}
-	o.wants(t, brokenVersion, good)
+	o.setVersion(t, brokenVersion, good)
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	t.Logf("API: %s", writer.end())

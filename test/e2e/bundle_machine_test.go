@@ -278,7 +278,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 						" "+
 						command)
 			}
-			well := func(name, command string) {
+			waitHealthy := func(name, command string) {
 				t.Helper()
 				wait(t, name, func(ctx context.Context) error {
 					r, err := f.Run(ctx, m, command)
@@ -297,7 +297,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 					"etcd/server.crt --key-file "+pki+"etcd/server.key "+
 					"--peer-client-cert-auth --peer-trusted-ca-file "+pki+"etcd/ca.crt --peer-cert-file "+pki+
 					"etcd/peer.crt --peer-key-file "+pki+"etcd/peer.key")
-			well("etcd", "etcdctl --endpoints https://127.0.0.1:2379 --cacert "+pki+"etcd/ca.crt --cert "+pki+
+			waitHealthy("etcd", "etcdctl --endpoints https://127.0.0.1:2379 --cacert "+pki+"etcd/ca.crt --cert "+pki+
 				"etcd/healthcheck-client.crt --key "+pki+"etcd/healthcheck-client.key endpoint health")
 			start("kube-apiserver", "kube-apiserver --etcd-servers https://127.0.0.1:2379 --etcd-cafile "+pki+
 				"etcd/ca.crt --etcd-certfile "+pki+"apiserver-etcd-client.crt --etcd-keyfile "+pki+
@@ -306,15 +306,15 @@ func TestControlPlaneAnswers(t *testing.T) {
 				"apiserver.key --client-ca-file "+pki+"ca.crt --service-account-issuer https://kubernetes.default.svc "+
 				"--service-account-key-file "+pki+"sa.pub --service-account-signing-key-file "+pki+
 				"sa.key --service-cluster-ip-range 10.96.0.0/12 --authorization-mode Node,RBAC")
-			well("kube-apiserver", "kubectl --kubeconfig /etc/kubernetes/super-admin.conf get --raw '/readyz?verbose'")
+			waitHealthy("kube-apiserver", "kubectl --kubeconfig /etc/kubernetes/super-admin.conf get --raw '/readyz?verbose'")
 			start("kube-controller-manager",
 				"kube-controller-manager --kubeconfig /etc/kubernetes/controller-manager.conf --bind-address 127.0.0.1")
-			well("kube-controller-manager",
+			waitHealthy("kube-controller-manager",
 				"kubectl --server https://127.0.0.1:10257 --insecure-skip-tls-verify --client-certificate "+pki+
 					"apiserver-kubelet-client.crt --client-key "+pki+"apiserver-kubelet-client.key get --raw /healthz")
 			start("kube-scheduler",
 				"kube-scheduler --kubeconfig /etc/kubernetes/scheduler.conf --bind-address 127.0.0.1")
-			well("kube-scheduler",
+			waitHealthy("kube-scheduler",
 				"kubectl --server https://127.0.0.1:10259 --insecure-skip-tls-verify --client-certificate "+pki+
 					"apiserver-kubelet-client.crt --client-key "+pki+"apiserver-kubelet-client.key get --raw /healthz")
 			if got := f.on(t, m, "kubectl --kubeconfig /etc/kubernetes/super-admin.conf version"); !strings.Contains(

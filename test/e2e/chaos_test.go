@@ -32,7 +32,7 @@ func TestChaos(t *testing.T) {
 		at := time.Since(start)
 		writer.begin()
 		var said string
-		said, well = o.befallen(t, next)
+		said, well = o.inject(t, next)
 		t.Logf("history: %5.0f s: %s; API: %s", at.Seconds(), said, writer.end())
 	}
 	o.must(t, "apply", "--yes")
@@ -143,7 +143,7 @@ func (d *deck) draw() turn {
 
 // inject injects a fault, heals it and applies. It returns a description of what happened, and whether the cluster is
 // healthy again.
-func (o operator) befallen(t *testing.T, x turn) (said string, well bool) {
+func (o operator) inject(t *testing.T, x turn) (said string, well bool) {
 	t.Helper()
 	x.do(x.host)
 	said = fmt.Sprintf("%s: %s, left alone for %.0f s", x.host, x.name, x.lasts.Seconds())

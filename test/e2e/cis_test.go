@@ -55,7 +55,7 @@ func buildKubeBench(t *testing.T) string {
 
 // checkBenchmark runs kube-bench from /root/bench on the control plane node m1 and the worker m2. Exactly the checks
 // that the page lists must fail.
-func (o operator) benchmarked(t *testing.T, page cisPage, hardened bool) {
+func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 	t.Helper()
 	seen := map[string]bool{}
 	for machine, targets := range map[string]string{"m1": "master,etcd,controlplane,node", "m2": "node"} {

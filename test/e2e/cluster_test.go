@@ -35,13 +35,13 @@ func newOperator(t testing.TB, f fixture, more string) operator {
 	if err := os.MkdirAll(filepath.Join(o.home, ".ssh"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	o.trusts(t)
+	o.trustKeys(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, more))
 	return o
 }
 
 // trustKeys writes the current host keys of all machines to the operator's known_hosts file.
-func (o operator) trusts(t testing.TB) {
+func (o operator) trustKeys(t testing.TB) {
 	t.Helper()
 	known, err := os.ReadFile(filepath.Join(filepath.Dir(o.SSHConfig()), "known_hosts"))
 	if err != nil {

@@ -12,7 +12,7 @@ func (o operator) runBackupCommands(t *testing.T) {
 	t.Helper()
 	o.kube(t, "create configmap precious --from-literal=word=unchanged")
 	o.must(t, "backup", "now")
-	name := o.kept(t)[0].Name
+	name := o.listBackups(t)[0].Name
 	o.prints(t, name, "backup", "show", name)
 	o.kube(t, "delete configmap precious")
 	o.must(t, "backup", "recover", "configmap/precious", "--namespace", "default", "--from", name)

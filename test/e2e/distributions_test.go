@@ -120,12 +120,12 @@ func (o operator) heldByEach(t *testing.T) {
 				o.on(t, other, "systemctl stop kubewright-endpoint")
 			}
 		}
-		o.holds(t, m)
+		o.waitForVIP(t, m)
 		o.eventuallyOn(t, "m5", "the API to answer by "+m,
 			"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz", "ok")
 	}
 	o.on(t, "m3", "ip address del "+o.virtualIP(t)+"/32 dev eth0") // as a restarting network manager would
-	o.holds(t, "m3")
+	o.waitForVIP(t, "m3")
 	// VRRP advertisements for another virtual router, from a host that is not a peer, must still reach a user's own
 	// keepalived.
 	const raw = `perl -MSocket -e 'socket(S, AF_INET, SOCK_RAW, 112) or die; `

@@ -16,7 +16,7 @@ const (
 var libraries = map[string]string{"glibc": "gcc", "musl": "musl-gcc"}
 
 // checkDNSCache checks lookups from Pods while the DNS cache is running, dead, restarting, and turned off and on.
-func (o operator) cached(t *testing.T) {
+func (o operator) checkDNSCache(t *testing.T) {
 	dir := t.TempDir()
 	for library, compiler := range libraries {
 		must(t, compiler, "-static", "-o", filepath.Join(dir, library), "testdata/lookup.c")
@@ -27,42 +27,42 @@ func (o operator) cached(t *testing.T) {
 	// Run a resolver on all of the host's addresses that returns NXDOMAIN for every name.
 	o.on(t, "m2", "systemd-run --unit=site-resolver /opt/kubewright/images/coredns-*/coredns -conf /srv/Corefile")
 	o.eventuallyOn(t, "m2", "the host's resolver", "ss -Hlun sport = 53", "*:53")
-	o.answersFromCache(t, "with the cache")
+	o.checkCachedLookups(t, "with the cache")
 
 	o.on(t, "m2", "systemctl kill --signal=KILL"+cacheUnit+"; systemctl stop"+cacheUnit)
-	o.looksUp(t, "with the cache killed")
+	o.checkLookups(t, "with the cache killed")
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, cacheUnit) ||
 		!strings.Contains(r.stdout, "no response from the DNS cache") {
 		t.Errorf("with the cache killed, status exited with %d:\n%s", r.code, r.stdout)
 	}
 	o.on(t, "m2", "nft delete table inet kubewright_dns && ip address delete "+cacheAddress+"/32 dev lo")
 	o.must(t, "apply", "--yes")
-	o.answersFromCache(t, "after a repair")
+	o.checkCachedLookups(t, "after a repair")
 
 	o.machines(t, "kill", "m2")
 	o.machines(t, "start", "m2")
 	o.eventually(t, "the Pod to be back", kubectl+"exec client -- /srv/glibc kubernetes.default 1000", " 0 failed")
-	o.answersFromCache(t, "after a boot")
+	o.checkCachedLookups(t, "after a boot")
 	if mask := o.on(t, "m2", "sysctl -n net.ipv4.icmp_ratemask"); mask != "6160" {
 		t.Errorf("after a reboot, ICMP rejections are rate-limited: the mask is %s", mask)
 	}
-	o.cacheSwitched(t)
+	o.toggleDNSCache(t)
 }
 
 // toggleDNSCache turns the cache off and on while Pods keep running with their old resolv.conf.
-func (o operator) cacheSwitched(t *testing.T) {
+func (o operator) toggleDNSCache(t *testing.T) {
 	t.Helper()
 	turn := func(on bool, note string) {
-		o.wantsNodeServices(t, on)
+		o.writeNodeServices(t, on)
 		if said := o.must(t, "plan"); !strings.Contains(strings.Join(strings.Fields(said), " "), note) {
 			t.Errorf("the plan does not contain %q:\n%s", note, said)
 		}
 		o.must(t, "apply", "--yes")
 	}
-	o.steadily(t, "while the cache restarts and is turned off", func() {
+	o.checkLookupsDuring(t, "while the cache restarts and is turned off", func() {
 		o.on(t, "m2", "systemctl restart"+cacheUnit)
 		turn(false, "nodes keep the previous DNS cache address "+cacheAddress)
-		o.looksUp(t, "with the cache off")
+		o.checkLookups(t, "with the cache off")
 	})
 	o.kube(t, "delete pod client")
 	o.must(t, "apply", "--yes")
@@ -70,14 +70,14 @@ func (o operator) cacheSwitched(t *testing.T) {
 		"grep -E '"+cacheAddress+"|kubewright_dns|:1027[1-4]|= 6160' || true"); left != "" {
 		t.Errorf("no Pod uses the cache address any more, but these remain:\n%s", left)
 	}
-	o.steadily(t, "while the cache is turned on", func() { turn(true, "existing Pods switch to it") })
+	o.checkLookupsDuring(t, "while the cache is turned on", func() { turn(true, "existing Pods switch to it") })
 	o.hostProgram(t, "client", `[/testserver, serve, "8080"]`, "")
-	o.answersFromCache(t, "with the cache on again")
+	o.checkCachedLookups(t, "with the cache on again")
 	o.must(t, "status")
 }
 
 // checkLookups checks that each resolver can look up a Service and a name from the user's Corefile.
-func (o operator) looksUp(t *testing.T, when string) {
+func (o operator) checkLookups(t *testing.T, when string) {
 	t.Helper()
 	for library := range libraries {
 		for _, args := range []string{"kubernetes.default 1000", "db.site.test. 10"} {
@@ -92,9 +92,9 @@ func (o operator) looksUp(t *testing.T, when string) {
 
 // checkCachedLookups is like checkLookups, and also checks that the cache answered and that the queries bypassed
 // conntrack.
-func (o operator) answersFromCache(t *testing.T, when string) {
+func (o operator) checkCachedLookups(t *testing.T, when string) {
 	t.Helper()
-	o.looksUp(t, when)
+	o.checkLookups(t, when)
 	_, metrics := o.scrape(t, "GET", "m2", "/metrics/node-local-dns", metricsPassword)
 	if !regexp.MustCompile(`(?m)^coredns_cache_hits_total.*"success".* \d{4,}$`).MatchString(metrics) {
 		t.Errorf("%s: the cache has fewer than 1,000 hits", when)
@@ -105,7 +105,7 @@ func (o operator) answersFromCache(t *testing.T, when string) {
 }
 
 // checkLookupsDuring starts a Pod for each resolver and checks that none of their lookups fails during a change.
-func (o operator) steadily(t *testing.T, when string, change func()) {
+func (o operator) checkLookupsDuring(t *testing.T, when string, change func()) {
 	t.Helper()
 	for library := range libraries {
 		o.hostProgram(t, library, `[/srv/`+library+`, kubernetes.default, "0"]`, "restartPolicy: Never")

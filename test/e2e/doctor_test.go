@@ -25,7 +25,7 @@ import (
 
 // checkInitLook runs "init --look". Each host in the resulting file must be named after its hostname, and preceded by a
 // comment that describes the machine or says why it is unreachable.
-func (o operator) looked(t *testing.T) {
+func (o operator) checkInitLook(t *testing.T) {
 	t.Helper()
 	key := filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519")
 	r := o.run(t, "init", "-", "--look", "--user", "root", "--key", key, "--hosts", o.address(t, "m2")+","+
@@ -47,7 +47,7 @@ func (o operator) looked(t *testing.T) {
 }
 
 // checkPreflight runs "check" on fresh machines, and expects every check to pass or to warn with a measurement.
-func (o operator) fit(t *testing.T) {
+func (o operator) checkPreflight(t *testing.T) {
 	t.Helper()
 	r := o.run(t, "check", "--output", "json")
 	var s converge.Checks
@@ -93,7 +93,7 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) converge.Dia
 }
 
 // checkPortConflict occupies a port that the cluster needs, and expects doctor to report it.
-func (o operator) squatted(t *testing.T) {
+func (o operator) checkPortConflict(t *testing.T) {
 	t.Helper()
 	o.on(t, "m3", "systemd-run --quiet --unit=squatter systemd-socket-activate --listen=10250 true")
 	o.diagnosed(t, map[string]string{"ports are taken": "m3"})
@@ -119,7 +119,7 @@ func expired(t *testing.T) string {
 // checkDoctor runs doctor on a cluster with the manual changes of clusterDrift and with further faults. m4 lacks an
 // image and has a smaller MTU. m5 has m4's address and a dead DNS server. A certificate on m3 has expired. It then
 // reads the log of the crashing component.
-func (o operator) sick(t *testing.T) {
+func (o operator) checkDoctor(t *testing.T) {
 	t.Helper()
 	const certificate = "/etc/kubernetes/pki/etcd/left.crt" // unused, and not renewed by any timer
 	address := o.address(t, "m4")
@@ -165,7 +165,7 @@ func (o operator) sick(t *testing.T) {
 }
 
 // checkLogsFollow follows a log and then interrupts the command.
-func (o operator) followed(t *testing.T) {
+func (o operator) checkLogsFollow(t *testing.T) {
 	t.Helper()
 	cmd := o.command("logs", "m1", "kubelet", "--lines", "1", "--follow")
 	out, err := cmd.StdoutPipe()
@@ -186,7 +186,7 @@ func (o operator) followed(t *testing.T) {
 
 // unpackSupportBundle creates a support bundle, checks its contents, and unpacks it into the directory that is searched
 // for secrets.
-func (o operator) told(t *testing.T) {
+func (o operator) unpackSupportBundle(t *testing.T) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "told.tar.gz")
 	o.must(t, "support-bundle", "--out", file)

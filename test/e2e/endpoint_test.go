@@ -25,8 +25,8 @@ func TestEndpoint(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3",
 			"loadbalancer": balancers, "worker": "m6"})+endpoint)
 	}
-	wanders := fmt.Sprintf("endpoint: {kind: keepalived, address: %s}\n", address)
-	cluster("m4 m5", wanders)
+	vipEndpoint := fmt.Sprintf("endpoint: {kind: keepalived, address: %s}\n", address)
+	cluster("m4 m5", vipEndpoint)
 	o.must(t, "apply", "--yes")
 	o.readyWith(t, 4)
 	o.planEmpty(t)
@@ -46,17 +46,17 @@ func TestEndpoint(t *testing.T) {
 	second := map[string]string{"m4": "m5", "m5": "m4"}[first]
 	change(first+", the VIP's holder, loses power", func() {
 		f.machines(t, "kill", first)
-		o.holds(t, second)
+		o.waitForVIP(t, second)
 		writer.more(t, 4)
 	})
 	change("the former holder comes back", func() {
 		f.machines(t, "start", first)
 		o.planEmpty(t)
 	})
-	o.holds(t, second) // the VIP does not move back
+	o.waitForVIP(t, second) // the VIP does not move back
 	change("the load balancer of "+second+" is stopped", func() {
 		o.on(t, second, "systemctl stop kubewright-endpoint")
-		o.holds(t, first)
+		o.waitForVIP(t, first)
 		writer.more(t, 4)
 	})
 	change("apply restarts the load balancer", func() {
@@ -87,7 +87,7 @@ func TestEndpoint(t *testing.T) {
 		o.newService(t, "m1", "m6")
 	})
 	change("switch to a virtual IP on the control plane nodes", func() {
-		cluster("", wanders)
+		cluster("", vipEndpoint)
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 		o.newService(t, "m1", "m6")
@@ -132,7 +132,7 @@ func (o operator) holder(t *testing.T, may ...string) string {
 }
 
 // waitForVIP waits until a machine holds the virtual IP.
-func (o operator) holds(t *testing.T, machine string) {
+func (o operator) waitForVIP(t *testing.T, machine string) {
 	t.Helper()
 	o.eventuallyOn(t, machine, machine+" to hold the virtual IP", "ip -brief address", ".100/32")
 }

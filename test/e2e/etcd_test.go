@@ -121,7 +121,7 @@ func TestEtcdElection(t *testing.T) {
 		e.start(t, i)
 	}
 	config := e.as(t, "root")
-	ask := func(i int) (etcd.Status, error) { return etcd.Ask(t.Context(), config, e.urls[i]) }
+	ask := func(i int) (etcd.Status, error) { return etcd.GetStatus(t.Context(), config, e.urls[i]) }
 	for round := range 5 {
 		leader := -1
 		for i := range 3 {
@@ -167,7 +167,7 @@ func TestEtcdWithUsers(t *testing.T) {
 	}
 	root := e.as(t, "root")
 	wait(t, "etcd to be healthy", func(context.Context) error {
-		if s := etcd.AskServer(t.Context(), root, e.urls[0], "/registry"); s.Unhealthy != "" {
+		if s := etcd.QueryServer(t.Context(), root, e.urls[0], "/registry"); s.Unhealthy != "" {
 			return errors.New(s.Unhealthy)
 		}
 		return nil
@@ -182,11 +182,11 @@ func TestEtcdWithUsers(t *testing.T) {
 		must(t, file("etcdctl"), append([]string{"--endpoints=" + e.urls[0], "--cacert=" + file("ca.crt"),
 			"--cert=" + file("root.crt"), "--key=" + file("root.key")}, strings.Fields(args)...)...)
 	}
-	if s := etcd.AskServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" || s.Cluster == "" ||
+	if s := etcd.QueryServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" || s.Cluster == "" ||
 		s.ID == "" || s.Holds != 1 {
 		t.Errorf("with an API server's permissions: got %+v", s)
 	}
-	if s := etcd.AskServer(t.Context(), e.as(t, "other"), e.urls[0], "/registry"); s.Unhealthy != "permission denied" {
+	if s := etcd.QueryServer(t.Context(), e.as(t, "other"), e.urls[0], "/registry"); s.Unhealthy != "permission denied" {
 		t.Errorf("without permissions: got %+v", s)
 	}
 }

@@ -45,10 +45,10 @@ func TestEtcdMoves(t *testing.T) {
 		}
 	}
 
-	before := o.runs(t, "m1", "kube-apiserver")
+	before := o.runningContainerID(t, "m1", "kube-apiserver")
 	cluster(stacked, "apiServer: {extraSANs: [api.example.org]}\n")
 	change("certificates get another SAN")
-	if now := o.runs(t, "m1", "kube-apiserver"); now != before {
+	if now := o.runningContainerID(t, "m1", "kube-apiserver"); now != before {
 		t.Error("the API server of m1 was restarted for a new SAN")
 	}
 	conn, err := tls.Dial("tcp", o.tunnel(t, "m1", o.address(t, "m1")+":6443"), &tls.Config{InsecureSkipVerify: true})
@@ -101,7 +101,7 @@ func TestEtcdMoves(t *testing.T) {
 		f.machines(t, "start", m)
 		f.machines(t, "reset", m)
 	}
-	o.trusts(t)
+	o.trustKeys(t)
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	t.Logf("two of three members are lost, and the cluster is recovered from the third: API: %s", writer.end())
@@ -121,7 +121,7 @@ func TestEtcdMoves(t *testing.T) {
 }
 
 // runningContainerID returns the ID of a static Pod's running container.
-func (o operator) runs(t *testing.T, machine, pod string) string {
+func (o operator) runningContainerID(t *testing.T, machine, pod string) string {
 	t.Helper()
 	return o.on(t, machine, "crictl ps -q --no-trunc --name '^"+pod+"$'")
 }

@@ -52,7 +52,7 @@ func TestExternal(t *testing.T) {
 	e.ctl(t, "put /registry/namespaces/default theirs")
 	refused("with data of another cluster", "belong to another cluster")
 	e.ctl(t, "del /registry/namespaces/default")
-	o.balances(t, "m4")
+	o.installHAProxy(t, "m4")
 
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
@@ -97,12 +97,12 @@ func TestExternal(t *testing.T) {
 	})
 	change("its endpoint is removed from the cluster file", func() {
 		cluster(file("", 2379, 2479))
-		o.oneAfterTheOther(t, "control plane", 2)
+		o.applyOneAtATime(t, "control plane", 2)
 	})
 	o.on(t, "m4", "systemctl start etcd-2579")
 	change("its endpoint is added again", func() {
 		cluster(file("", all...))
-		o.oneAfterTheOther(t, "control plane", 2)
+		o.applyOneAtATime(t, "control plane", 2)
 	})
 	o.planEmpty(t)
 
@@ -143,7 +143,7 @@ func TestExternal(t *testing.T) {
 }
 
 // installHAProxy makes a machine an external load balancer, with the configuration that kubewright prints.
-func (o operator) balances(t *testing.T, machine string) {
+func (o operator) installHAProxy(t *testing.T, machine string) {
 	t.Helper()
 	root := t.TempDir()
 	must(t, kubewright, "bundle", "unpack", versions(t)[0], "packages", root)

@@ -55,7 +55,7 @@ func TestFullEtcd(t *testing.T) {
 	t.Log(o.kube(t, "get --raw /metrics | grep ^apiserver_resource_ | grep configmaps"))
 	quota("256Mi")
 	start := time.Now()
-	o.oneAfterTheOther(t, "etcd", 3)
+	o.applyOneAtATime(t, "etcd", 3)
 	t.Logf("a larger quota took %s", time.Since(start).Round(time.Second))
 	o.on(t, "m1", create)
 	// The scheduler and the controller manager exited when they could not write, and take a while to restart.

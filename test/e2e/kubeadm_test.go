@@ -38,11 +38,11 @@ systemctl daemon-reload
 
 // ignorePreflight skips the kubeadm preflight checks that fail on local test machines. They are containers that do not
 // expose the kernel configuration, and they lack programs that come with images instead.
-const passedOver = " --ignore-preflight-errors=SystemVerification,FileExisting-conntrack,FileExisting-ip,FileExisting-iptables,FileExisting-mount,FileExisting-nsenter"
+const ignorePreflight = " --ignore-preflight-errors=SystemVerification,FileExisting-conntrack,FileExisting-ip,FileExisting-iptables,FileExisting-mount,FileExisting-nsenter"
 
 // checkKubeadm checks that kubeadm can work with the cluster: it finds the certificates, can plan an upgrade, and can
 // join a machine that Kubewright does not manage.
-func (o operator) judged(t *testing.T) {
+func (o operator) checkKubeadm(t *testing.T) {
 	t.Helper()
 	v := versions(t)[0]
 	expiration := o.on(t, "m1", "kubeadm certs check-expiration 2>&1")
@@ -56,8 +56,8 @@ func (o operator) judged(t *testing.T) {
 	if strings.Contains(expiration, "MISSING") || strings.Contains(expiration, "invalid") {
 		t.Errorf("kubeadm reports missing or invalid certificates:\n%s", expiration)
 	}
-	if plan := o.on(t, "m1", "kubeadm upgrade plan "+next(t, v)+" 2>&1"); !strings.Contains(plan, "kube-apiserver") ||
-		!strings.Contains(plan, "kubeadm upgrade apply "+next(t, v)) {
+	if plan := o.on(t, "m1", "kubeadm upgrade plan "+nextPatch(t, v)+" 2>&1"); !strings.Contains(plan, "kube-apiserver") ||
+		!strings.Contains(plan, "kubeadm upgrade apply "+nextPatch(t, v)) {
 		t.Errorf("unexpected kubeadm upgrade plan:\n%s", plan)
 	}
 
@@ -89,7 +89,7 @@ func (o operator) judged(t *testing.T) {
 	o.on(t, "m6", "echo '"+join.Hosts+"' >>/etc/hosts")
 	o.on(t, "m6", "cat >/etc/cni/net.d/10-flannel.conflist <<'END'\n"+
 		o.on(t, "m5", "cat /etc/cni/net.d/10-flannel.conflist")+"\nEND")
-	o.on(t, "m6", join.Command+" --patches=/root/patches"+passedOver+" 2>&1")
+	o.on(t, "m6", join.Command+" --patches=/root/patches"+ignorePreflight+" 2>&1")
 	o.eventually(t, "the node of m6 to be ready", kubectl+"get node m6 --no-headers | grep -cw Ready", "1")
 	o.kube(t, "-n kube-system rollout status daemonset/kube-proxy --timeout=10m")
 	o.kube(t, "-n kube-flannel rollout status daemonset/kube-flannel-ds --timeout=10m")
@@ -111,7 +111,7 @@ func (o operator) judged(t *testing.T) {
 }
 
 // nextPatch returns the patch release that follows a version.
-func next(t *testing.T, version string) string {
+func nextPatch(t *testing.T, version string) string {
 	t.Helper()
 	var major, minor, patch int
 	if _, err := fmt.Sscanf(version, "v%d.%d.%d", &major, &minor, &patch); err != nil {

@@ -44,7 +44,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 		ours = append(ours, ready)
 		b.Logf("kubewright: %.1f s until ready, %.1f s until apply finished\n%s", ready.Seconds(), done.Seconds(),
 			o.must(b, "runs", "show"))
-		k.learn(b)
+		k.copySettings(b)
 		f.machines(b, "reset", "--all")
 		start := time.Now()
 		k.run(b)
@@ -116,7 +116,7 @@ func newKubeadmScript(b *testing.B, o operator, version string) *kubeadmScript {
 
 // copySettings saves the runtime and Pod network configuration of a Kubewright cluster, so that the script uses the
 // same.
-func (k *kubeadmScript) learn(b *testing.B) {
+func (k *kubeadmScript) copySettings(b *testing.B) {
 	b.Helper()
 	must(b, "sh", "-c",
 		`ssh -F "$1" root@m1 tar -C / -c etc/containerd etc/cni/net.d etc/systemd/system/containerd.service >"$2"`,

@@ -90,15 +90,15 @@ func TestCluster(t *testing.T) {
 	older, newer := patches(t)
 	o.runFileCommands(t)
 	o.runBundleCommands(t, newer)
-	o.wants(t, newer, older)
+	o.setVersion(t, newer, older)
 	names := o.names(t)
 	before := map[string][]string{}
 	for _, m := range names {
 		before[m] = o.snapshot(t, m)
 	}
-	o.looked(t)
-	o.fit(t)
-	o.squatted(t)
+	o.checkInitLook(t)
+	o.checkPreflight(t)
+	o.checkPortConflict(t)
 	saved := filepath.Join(o.dir, "saved.plan")
 	said := o.must(t, "plan", "-o", saved)
 	made := o.run(t, "apply", "--yes", saved)
@@ -120,14 +120,14 @@ func TestCluster(t *testing.T) {
 	}
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
-	o.upgraded(t, older, newer) // while the workloads are running
+	o.changePatch(t, older, newer) // while the workloads are running
 	o.kube(t, "delete -f /root/workload.yaml --wait=false")
-	o.emptied(t)
-	o.seen(t)
-	o.backedUp(t)
+	o.checkDrain(t)
+	o.checkUserAccess(t)
+	o.checkBackup(t)
 	o.runBackupCommands(t)
 	o.runClusterCommands(t)
-	o.judged(t)
+	o.checkKubeadm(t)
 	o.clusterDrift(t)
 
 	// After a power failure of all machines, the cluster recovers by itself.
@@ -152,7 +152,7 @@ func TestCluster(t *testing.T) {
 }
 
 // checkBackup takes a backup and runs a restore test on it.
-func (o operator) backedUp(t *testing.T) {
+func (o operator) checkBackup(t *testing.T) {
 	t.Helper()
 	o.must(t, "backup", "now")
 	if got := o.must(t, "backup", "test"); !strings.Contains(got, "Restore test passed") {
@@ -161,12 +161,12 @@ func (o operator) backedUp(t *testing.T) {
 }
 
 // checkUserAccess uses the cluster as a user would: status, logs and kubeconfigs.
-func (o operator) seen(t *testing.T) {
+func (o operator) checkUserAccess(t *testing.T) {
 	t.Helper()
 	if got := o.must(t, "status"); !strings.Contains(got, "3 of 3 members are healthy; 1 may fail") {
 		t.Errorf("status says:\n%s", got)
 	}
-	o.followed(t)
+	o.checkLogsFollow(t)
 	o.must(t, "kubeconfig", "--merge")
 	o.copyTo(t, "m5", filepath.Join(o.home, ".kube"), "/root/merged")
 	if got := o.on(t, "m5",
@@ -354,7 +354,7 @@ func (o operator) clusterDrift(t *testing.T) {
 		t.Errorf("after manual changes, the plan lists\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
-	o.sick(t)
+	o.checkDoctor(t)
 	// Leave out CoreDNS: it was deleted, and may have run on m1.
 	const unhurt = "crictl ps -q --no-trunc --name '^(kube-|etcd)' | sort"
 	m1 := o.on(t, "m1", unhurt)
@@ -417,7 +417,7 @@ func (o operator) secrets(t *testing.T, said string) {
 	for _, token := range strings.Fields(tokens) {
 		where[token] = nil
 	}
-	o.told(t)
+	o.unpackSupportBundle(t)
 	patterns := t.TempDir() // use a file, so that the secrets do not appear in grep's arguments
 	o.write(t, filepath.Join(patterns, "patterns"), strings.Join(slices.Sorted(maps.Keys(where)), "\n")+"\n")
 	o.write(t, filepath.Join(o.dir, "said"), said)

@@ -91,7 +91,7 @@ func (l *launcher) launch(user, password string) launched {
 }
 
 // stop closes the stream, and waits until the agent and its upload directory are gone.
-func (l *launcher) ends(r launched) {
+func (l *launcher) stop(r launched) {
 	l.t.Helper()
 	if r.err != nil {
 		l.t.Fatal(r.err)
@@ -130,7 +130,7 @@ func (l *launcher) works(user, password string) launched {
 		l.t.Errorf("Hello = %+v, %v", host, err)
 	}
 	client.Close()
-	l.ends(r)
+	l.stop(r)
 	return r
 }
 
@@ -155,7 +155,7 @@ func (l *launcher) fails(user, password string, reason agent.Reason, says ...str
 	switch {
 	case r.err == nil:
 		l.t.Errorf("as %s, the agent started; want %s", user, reason)
-		l.ends(r)
+		l.stop(r)
 		return r
 	case !errors.As(r.err, &e) || e.Reason != reason:
 		l.t.Errorf("as %s: %v; want %s", user, r.err, reason)
@@ -175,7 +175,7 @@ func (r launched) uploaded() bool {
 }
 
 // uncache removes the cached agent binary.
-func (l *launcher) forget() { l.f.on(l.t, l.machine, "rm -rf "+agent.Home) }
+func (l *launcher) uncache() { l.f.on(l.t, l.machine, "rm -rf "+agent.Home) }
 
 // TestLaunch starts agents on a machine as different kinds of users, and with various obstacles.
 func TestLaunch(t *testing.T) {
@@ -186,7 +186,7 @@ func TestLaunch(t *testing.T) {
 	t.Run("first and second", func(t *testing.T) {
 		l, on := l.with(t)
 		for _, u := range []struct{ name, password string }{{"root", ""}, {"admin", ""}, {"ops", "ops"}} {
-			l.forget()
+			l.uncache()
 			first := l.works(u.name, u.password)
 			if !first.uploaded() {
 				t.Errorf("%s: the first launch uploads nothing: %q", u.name, first.progress)
@@ -210,7 +210,7 @@ func TestLaunch(t *testing.T) {
 		l, on := l.with(t)
 		l.fails("ops", "wrong-one", agent.WrongPassword)
 		l.fails("ops", "", agent.NoPassword)
-		l.forget()
+		l.uncache()
 		l.fails("ops", "wrong-one", agent.WrongPassword)
 		l.fails("ops", "", agent.NoPassword)
 		on(
@@ -230,7 +230,7 @@ func TestLaunch(t *testing.T) {
 		on("echo 'Defaults requiretty' >/etc/sudoers.d/tty")
 		l.fails("admin", "", agent.Terminal, "terminal")
 		on("echo 'Defaults use_pty' >/etc/sudoers.d/tty")
-		l.forget()
+		l.uncache()
 		l.works("admin", "")
 		l.works("ops", "ops")
 		on("echo 'Defaults lecture=always' >/etc/sudoers.d/tty")
@@ -246,7 +246,7 @@ func TestLaunch(t *testing.T) {
 			l.works("ops", "ops")
 			l.fails("ops", "", agent.NoPassword)
 			if where == "in place" {
-				l.forget()
+				l.uncache()
 			}
 		}
 		on("echo yes >/home/admin/.bashrc")
@@ -261,7 +261,7 @@ func TestLaunch(t *testing.T) {
 		on(
 			`printf '#!/bin/sh\necho "Welcome: $*"; trap "" HUP; /bin/dash "$@"; echo Bye\n' >/usr/local/bin/odd && chmod 755 /usr/local/bin/odd && usermod --shell /usr/local/bin/odd admin`)
 		l.works("admin", "")
-		l.forget()
+		l.uncache()
 		l.works("admin", "")
 		on("usermod --shell /bin/dash admin")
 		l.works("admin", "")
@@ -280,7 +280,7 @@ func TestLaunch(t *testing.T) {
 		l, on := l.with(t)
 		on("echo 'MaxSessions 2' >/etc/ssh/sshd_config.d/few.conf && systemctl restart ssh")
 		l.works("admin", "")
-		l.forget()
+		l.uncache()
 		l.works("ops", "ops")
 		on("rm /etc/ssh/sshd_config.d/few.conf && systemctl restart ssh")
 	})
@@ -302,14 +302,14 @@ func TestLaunch(t *testing.T) {
 			slices.Reverse(there)
 			return func() { t.Helper(); on("umount --lazy " + strings.Join(there, " ")) }
 		}
-		l.forget()
+		l.uncache()
 		undo := mount("noexec", "/var/tmp", "/tmp")
 		if r := l.works("admin", ""); !slices.ContainsFunc(r.progress,
 			func(m string) bool { return strings.Contains(m, "uploading the agent to /home/admin ") }) {
 			t.Errorf("the agent was not uploaded to the home directory: %q", r.progress)
 		}
 		undo()
-		l.forget()
+		l.uncache()
 		undo = mount("noexec", places...)
 		l.fails("admin", "", agent.NoExec, "/tmp, /home/admin, /dev/shm")
 		if r := l.works("root", ""); !r.uploaded() {
@@ -321,14 +321,14 @@ func TestLaunch(t *testing.T) {
 		if r := l.works("admin", ""); !r.uploaded() {
 			t.Error("the cached binary was used although its file system is noexec")
 		}
-		l.forget()
+		l.uncache()
 		for range 2 {
 			if r := l.works("ops", "ops"); !r.uploaded() {
 				t.Error("no upload, although nothing can be cached on a noexec file system")
 			}
 		}
 		undo()
-		l.forget()
+		l.uncache()
 		undo = mount("size=3m", "/var/tmp", "/tmp", "/dev/shm")
 		more := mount("noexec", "/home", "/run", "/var/lib", "/root")
 		l.fails("admin", "", agent.NoRoom, "not enough disk space: /var/tmp (3.1 MB)", "needs", "noexec?): /home/admin")
@@ -371,7 +371,7 @@ func TestLaunch(t *testing.T) {
 	})
 	t.Run("cut", func(t *testing.T) {
 		l, on := l.with(t)
-		l.forget()
+		l.uncache()
 		uploading := "ls -d /var/tmp/.kubewright-agent-*/kubewright"
 		start := func(slow string) (chan error, *ssh.Client) {
 			c := l.dial("ops")

@@ -39,10 +39,10 @@ type load struct {
 
 func (o operator) loaded(t testing.TB) *load {
 	t.Helper()
-	o.served(t, "m1")
+	o.deployService(t, "m1")
 	o.on(t, "m1", "cat <<'EOF' | "+kubectl+"apply -f -\n"+guarded+"EOF")
 	o.kube(t, "rollout status statefulset/stateful --timeout=5m")
-	return &load{o, o.writes(t, "m4"), o.asks(t, "m4"), time.Now()}
+	return &load{o, o.writes(t, "m4"), o.queriesService(t, "m4"), time.Now()}
 }
 
 // failed logs the clients' results since the last call, and returns the number of failed requests.

@@ -22,12 +22,12 @@ import (
 // them.
 func TestMachines(t *testing.T) {
 	before := traces(t)
-	outside := kernelOutside(t)
+	outside := hostSysctls(t)
 	f := newFixture(t, "life")
 
 	start := time.Now()
-	f.machines(t, "up", "--count", strconv.Itoa(fleet()), "--memory", "1G")
-	t.Logf("%d machines reachable after %s", fleet(), time.Since(start).Round(10*time.Millisecond))
+	f.machines(t, "up", "--count", strconv.Itoa(fleetSize()), "--memory", "1G")
+	t.Logf("%d machines reachable after %s", fleetSize(), time.Since(start).Round(10*time.Millisecond))
 	if t.Failed() {
 		return
 	}
@@ -54,7 +54,7 @@ func TestMachines(t *testing.T) {
 	f.machines(t, "down", "--all")
 	t.Logf("down after %s", time.Since(start).Round(10*time.Millisecond))
 	noTraces(t, before)
-	if after := kernelOutside(t); after != outside {
+	if after := hostSysctls(t); after != outside {
 		t.Errorf("the container host's sysctls changed.\nbefore:\n%s\nafter:\n%s", outside, after)
 	}
 	if out := f.machines(t, "list"); !strings.Contains(out, "No machines") {
@@ -64,7 +64,7 @@ func TestMachines(t *testing.T) {
 }
 
 // fleetSize returns the number of machines in TestMachines: five, or three with -short.
-func fleet() int {
+func fleetSize() int {
 	if testing.Short() {
 		return 3
 	}
@@ -72,15 +72,15 @@ func fleet() int {
 }
 
 // fleetNames returns the names of the machines in TestMachines.
-func names() (all []string) {
-	for i := range fleet() {
+func fleetNames() (all []string) {
+	for i := range fleetSize() {
 		all = append(all, fmt.Sprintf("m%d", i+1))
 	}
 	return all
 }
 
 // hostSysctls returns sysctls of the shared kernel that machines must not change.
-func kernelOutside(t *testing.T) string {
+func hostSysctls(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder
 	for _, name := range []string{
@@ -105,7 +105,7 @@ func testList(t *testing.T, f fixture) {
 	if err := json.Unmarshal([]byte(f.machines(t, "list", "--output", "json")), &list); err != nil {
 		t.Fatal(err)
 	}
-	if len(list.Machines) != fleet() || list.Set != f.Name() {
+	if len(list.Machines) != fleetSize() || list.Set != f.Name() {
 		t.Fatalf("%+v", list)
 	}
 	for i, m := range list.Machines {
@@ -114,14 +114,14 @@ func testList(t *testing.T, f fixture) {
 			t.Errorf("%+v", m)
 		}
 	}
-	if table := f.machines(t, "list"); strings.Count(table, "running") != fleet() || !strings.HasPrefix(table, "NAME") {
+	if table := f.machines(t, "list"); strings.Count(table, "running") != fleetSize() || !strings.HasPrefix(table, "NAME") {
 		t.Error(table)
 	}
 }
 
 func testFresh(t *testing.T, f fixture) {
 	seen := map[string]string{}
-	for _, m := range names() {
+	for _, m := range fleetNames() {
 		f.on(t, m, "systemctl is-system-running --wait")
 		for what, value := range map[string]string{
 			"machine ID":       f.on(t, m, "cat /etc/machine-id"),
@@ -201,7 +201,7 @@ func testLimits(t *testing.T, f fixture) {
 		t.Errorf("a busy loop in a machine with 0.2 CPUs used %.2f CPUs", share)
 	}
 	f.machines(t, "up", "--count", "1", "--cpus", "2")
-	if table := f.machines(t, "list"); strings.Count(table, "1G ") != fleet() {
+	if table := f.machines(t, "list"); strings.Count(table, "1G ") != fleetSize() {
 		t.Errorf("the memory limit changed although --memory was not given:\n%s", table)
 	}
 }
@@ -529,27 +529,27 @@ systemctl --quiet enable --now words`)
 	// Cut the power of all machines at once.
 	f.machines(t, "kill", "--all")
 	f.machines(t, "start", "--all")
-	for _, m := range names() {
+	for _, m := range fleetNames() {
 		f.on(t, m, "systemctl is-system-running --wait")
 	}
 }
 
 func testUpAgain(t *testing.T, f fixture) {
 	boots := func() (all []string) {
-		for _, m := range names() {
+		for _, m := range fleetNames() {
 			all = append(all, f.on(t, m, "cat /proc/sys/kernel/random/boot_id"))
 		}
 		return all
 	}
 	before := boots()
-	f.machines(t, "up", "--count", strconv.Itoa(fleet()), "--memory", "1G")
+	f.machines(t, "up", "--count", strconv.Itoa(fleetSize()), "--memory", "1G")
 	if after := boots(); !slices.Equal(before, after) {
 		t.Error("up restarted running machines")
 	}
 }
 
 func testReset(t *testing.T, f fixture) {
-	for _, m := range names() {
+	for _, m := range fleetNames() {
 		f.on(t, m, "touch /root/mine /var/lib/mine; useradd mine; hostname mine; sysctl -q -w vm.swappiness=7")
 	}
 	id := f.on(t, "m1", "cat /etc/machine-id")
@@ -560,9 +560,9 @@ func testReset(t *testing.T, f fixture) {
 	one := time.Since(start)
 	start = time.Now()
 	f.machines(t, "reset", "--all")
-	t.Logf("reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond), fleet(),
+	t.Logf("reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond), fleetSize(),
 		time.Since(start).Round(10*time.Millisecond))
-	for _, m := range names() {
+	for _, m := range fleetNames() {
 		if got := f.on(t, m,
 			"ls /root /var/lib | grep mine; id mine 2>/dev/null; hostname; sysctl -n vm.swappiness"); got != m+"\n60" {
 			t.Errorf("%s is not fresh: %q", m, got)
@@ -581,7 +581,7 @@ func testDownOne(t *testing.T, f fixture) {
 	address := f.address(t, "m2")
 	f.machines(t, "cut", "m2", "m3")
 	f.machines(t, "down", "m2")
-	if table := f.machines(t, "list"); strings.Contains(table, "m2") || strings.Count(table, "running") != fleet()-1 {
+	if table := f.machines(t, "list"); strings.Contains(table, "m2") || strings.Count(table, "running") != fleetSize()-1 {
 		t.Error(table)
 	}
 	f.machines(t, "up", "--count", "2", "--memory", "1G")

@@ -51,8 +51,8 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	cluster("m1 m2 m3", "m4 m5")
 	o.must(t, "apply", "--yes")
-	o.served(t, "m1")
-	writer, asker := o.writes(t, "m4"), o.asks(t, "m4")
+	o.deployService(t, "m1")
+	writer, asker := o.writes(t, "m4"), o.queriesService(t, "m4")
 	change := func(what string, do func()) {
 		t.Helper()
 		writer.begin()
@@ -65,7 +65,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	change("a flag of the API servers changes", func() {
 		flags = "apiServer: {extraArgs: {event-ttl: 2h}}\n"
 		cluster("m1 m2 m3", "m4 m5")
-		o.oneAfterTheOther(t, "control plane", 3)
+		o.applyOneAtATime(t, "control plane", 3)
 	})
 	if _, failed := writer.counts(); failed > 0 {
 		t.Errorf("%d requests failed during the rolling restart of the API servers", failed)
@@ -125,7 +125,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	o.on(t, fresh, "rm -r /root/member")
 	planes := append(slices.Clone(stay), spare)
-	o.remembered(t, spare)
+	o.checkRecoverConfig(t, spare)
 	change("a worker loses power and is removed", func() {
 		f.machines(t, "kill", "m5")
 		cluster(strings.Join(planes, " "), "m4")
@@ -142,18 +142,18 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	o.must(t, "reset", "m5", "--yes")
 	cluster(strings.Join(planes, " "), "m4 m5")
-	o.costsOthers(t, "m5", planes)
+	o.checkNewWorkerPlan(t, "m5", planes)
 	cluster(strings.Join(planes, " "), "m4")
 	change(fresh+" comes back with an empty disk", func() {
 		f.machines(t, "reset", fresh)
-		o.trusts(t)
+		o.trustKeys(t)
 		apply()
 		o.planEmpty(t)
 	})
 	change("three become five", func() {
 		f.machines(t, "up", "--count", "7")
 		cluster(strings.Join(append(slices.Clone(planes), dead, "m7"), " "), "m4 m5")
-		o.trusts(t)
+		o.trustKeys(t)
 		apply()
 		o.planEmpty(t)
 	})
@@ -198,7 +198,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.machines(t, "start", m)
 		f.machines(t, "reset", m)
 	}
-	o.trusts(t)
+	o.trustKeys(t)
 	apply()
 	o.planEmpty(t)
 	if lost := writer.missing(t); len(lost) > 0 {
@@ -207,7 +207,7 @@ func TestMembersComeAndGo(t *testing.T) {
 }
 
 // applyOneAtATime runs apply and checks that a step runs on the given number of hosts, never on two at once.
-func (o operator) oneAfterTheOther(t *testing.T, step string, hosts int) {
+func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
@@ -239,7 +239,7 @@ func (o operator) oneAfterTheOther(t *testing.T, step string, hosts int) {
 
 // checkNewWorkerPlan logs what adding a host changes on the other hosts, and checks that only control plane nodes are
 // affected.
-func (o operator) costsOthers(t *testing.T, newcomer string, planes []string) {
+func (o operator) checkNewWorkerPlan(t *testing.T, newcomer string, planes []string) {
 	t.Helper()
 	var p plan.Plan
 	if err := json.Unmarshal([]byte(o.must(t, "plan", "--output", "json")), &p); err != nil {
@@ -261,7 +261,7 @@ func (o operator) costsOthers(t *testing.T, newcomer string, planes []string) {
 }
 
 // checkRecoverConfig deletes the cluster file and recovers it from a control plane node.
-func (o operator) remembered(t *testing.T, plane string) {
+func (o operator) checkRecoverConfig(t *testing.T, plane string) {
 	t.Helper()
 	file := filepath.Join(o.dir, "cluster.yaml")
 	was, err := os.ReadFile(file)
@@ -346,7 +346,7 @@ func (o operator) leader(t *testing.T, planes ...string) string {
 
 // deployService deploys a Service with two replicas on the workers. Its Pods terminate only after they have stopped
 // receiving traffic.
-func (o operator) served(t testing.TB, on string) {
+func (o operator) deployService(t testing.TB, on string) {
 	t.Helper()
 	image := o.testserver(t, "m4", "m5")
 	o.on(t, on, "cat <<'EOF' | "+kubectl+"apply -f -\n"+strings.ReplaceAll(served, "IMAGE", image)+"EOF\n"+kubectl+
@@ -542,7 +542,7 @@ func (w *writer) more(t *testing.T, n int) {
 }
 
 // queriesService starts a client that queries the Service through a node, with a new connection for each request.
-func (o operator) asks(t testing.TB, by string) *client {
+func (o operator) queriesService(t testing.TB, by string) *client {
 	t.Helper()
 	at := "http://" + net.JoinHostPort(o.address(t, by), "30080") + "/hostname"
 	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}

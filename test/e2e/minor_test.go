@@ -43,7 +43,7 @@ func TestMinorUpgrade(t *testing.T) {
 	}
 	l := o.loaded(t)
 
-	o.wants(t, older, newer+"\nupgrade: {soak: 1h}")
+	o.setVersion(t, older, newer+"\nupgrade: {soak: 1h}")
 	o.staged(t)
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 || !strings.Contains(r.stdout, "waiting for another") {
 		t.Errorf("while it waits, plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
@@ -54,18 +54,18 @@ func TestMinorUpgrade(t *testing.T) {
 	l.unnoticed(t, "control planes ahead")
 	o.upgradedTo(t, older)
 
-	o.wants(t, newer+"\nupgrade: {soak: 1h}", older)
+	o.setVersion(t, newer+"\nupgrade: {soak: 1h}", older)
 	o.staged(t)
 	o.planEmpty(t)
 	l.unnoticed(t, "back")
 
-	o.wants(t, older, newer)
+	o.setVersion(t, older, newer)
 	o.staged(t)
 	l.unnoticed(t, "to "+newer)
 	o.upgradedTo(t, newer)
 	o.ready(t)
 	o.planEmpty(t)
-	o.judged(t)
+	o.checkKubeadm(t)
 	l.end(t)
 	if r := o.run(t, "plan", "--to", older); r.code == 0 ||
 		!strings.Contains(r.stdout+r.stderr, "may be unable to read") {
@@ -80,7 +80,7 @@ func TestMinorUpgrade(t *testing.T) {
 	if i < 0 {
 		t.Fatalf("there is no tested backup of %s: %+v", older, saved)
 	}
-	o.wants(t, newer, older)
+	o.setVersion(t, newer, older)
 	o.must(t, "restore", saved[i].Name, "--yes", "--cluster", "e2e")
 	o.upgradedTo(t, older)
 	o.ready(t)
@@ -104,7 +104,7 @@ func TestTwoMinors(t *testing.T) {
 		t.Errorf("plan --to %s says:\n%s", newest, said)
 	}
 	l := o.loaded(t)
-	o.wants(t, oldest, newest)
+	o.setVersion(t, oldest, newest)
 	for _, at := range []struct {
 		kind event.Kind
 		what string // substring of "step: resource"
@@ -136,5 +136,5 @@ func TestTwoMinors(t *testing.T) {
 	o.ready(t)
 	o.planEmpty(t)
 	l.end(t)
-	o.judged(t)
+	o.checkKubeadm(t)
 }

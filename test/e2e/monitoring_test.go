@@ -17,7 +17,7 @@ import (
 const metricsPassword = `a "b" $c,#\d:e`
 
 // checkMonitoring runs Debian's Prometheus in a Pod, with the files from docs/monitoring.
-func (o operator) monitored(t *testing.T) {
+func (o operator) checkMonitoring(t *testing.T) {
 	dir := t.TempDir()
 	// Installing the package would start a service on this computer.
 	must(t, "sh", "-ec", `cp ../../docs/monitoring/* "$1"; cd "$1"; apt-get download prometheus

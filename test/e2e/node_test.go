@@ -7,7 +7,7 @@ import (
 )
 
 // protectedPods is a manifest with one Pod on each worker, and a PodDisruptionBudget that allows no evictions.
-const kept = `
+const protectedPods = `
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: kept}
@@ -30,10 +30,10 @@ spec: {minAvailable: 2, selector: {matchLabels: {app: kept}}}
 `
 
 // checkDrain cordons, drains and uncordons a worker, as for maintenance.
-func (o operator) emptied(t *testing.T) {
+func (o operator) checkDrain(t *testing.T) {
 	t.Helper()
 	image := o.on(t, "m4", `crictl images | awk '$1 ~ /\/pause$/ {print $1 ":" $2; exit}'`)
-	o.on(t, "m1", "cat >/root/kept.yaml <<'END'\n"+strings.ReplaceAll(kept, "IMAGE", image)+"END\n"+kubectl+
+	o.on(t, "m1", "cat >/root/kept.yaml <<'END'\n"+strings.ReplaceAll(protectedPods, "IMAGE", image)+"END\n"+kubectl+
 		"apply -f /root/kept.yaml")
 	o.kube(t, "rollout status deployment/kept --timeout=10m")
 	o.eventually(t, "the PodDisruptionBudget to count its Pods",

@@ -27,12 +27,12 @@ func TestNodeServices(t *testing.T) {
 	before := o.snapshot(t, "m2")
 	o.write(t, filepath.Join(o.dir, "Corefile"), siteCorefile)
 	o.write(t, filepath.Join(o.dir, "metrics-password"), metricsPassword+"\n")
-	o.wantsNodeServices(t, true)
+	o.writeNodeServices(t, true)
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")
 	o.testserver(t, "m2")
-	t.Run("monitoring", o.monitored)
-	t.Run("cache", o.cached)
+	t.Run("monitoring", o.checkMonitoring)
+	t.Run("cache", o.checkDNSCache)
 
 	o.must(t, "reset", "--all", "--yes")
 	o.on(t, "m2", "rm -rf /srv/*") // created by the test
@@ -44,7 +44,7 @@ func TestNodeServices(t *testing.T) {
 }
 
 // writeNodeServices writes the cluster file with both the DNS cache and monitoring, or with neither.
-func (o operator) wantsNodeServices(t *testing.T, on bool) {
+func (o operator) writeNodeServices(t *testing.T, on bool) {
 	t.Helper()
 	file := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2", "etcd": "m3"}) + `
 etcd: {events: {hosts: [m1]}}

@@ -29,9 +29,9 @@ const (
 // machines cannot, because they share a kernel. It must run only in a disposable virtual machine (see TestVirtualHost),
 // hence the build tag.
 func TestOwnKernel(t *testing.T) {
-	timeIsRight := ownComputer(t)
+	timeIsRight := setUpOwnNetwork(t)
 	o := ownOperator(t)
-	ownSettings(t)
+	setUpUsedHost(t)
 	before := snapshotOf(shell(t, ownSnapshot))
 	t.Logf("the snapshot has %d lines", len(before))
 	firewall := firewallRules(t)
@@ -56,12 +56,12 @@ func TestOwnKernel(t *testing.T) {
 		t.Errorf("a second apply restarted something:\n%s\n%s", running, now)
 	}
 
-	ownSwapIsOff(t, "after apply")
-	ownKernelIsSet(t, "after apply")
-	ownFirewallLetsIn(t, "after apply", firewall)
-	ownClockIsRight(t, timeIsRight)
-	ownLimits(t, o)
-	ownContainers(t, o)
+	checkSwapIsOff(t, "after apply")
+	checkKernelSettings(t, "after apply")
+	checkFirewallPorts(t, "after apply", firewall)
+	checkClockSynced(t, timeIsRight)
+	checkUlimits(t, o)
+	checkContainerConfinement(t, o)
 
 	// The boot-time configuration must produce the same state.
 	shell(t,
@@ -70,9 +70,9 @@ func TestOwnKernel(t *testing.T) {
 	shell(t,
 		"systemctl daemon-reload; systemctl restart systemd-modules-load systemd-sysctl ufw; systemctl start "+
 			"swap.target; swapon --all")
-	ownSwapIsOff(t, "after a simulated boot")
-	ownKernelIsSet(t, "after a simulated boot")
-	ownFirewallLetsIn(t, "after a simulated boot", firewall)
+	checkSwapIsOff(t, "after a simulated boot")
+	checkKernelSettings(t, "after a simulated boot")
+	checkFirewallPorts(t, "after a simulated boot", firewall)
 	o.nothing(t, "after a simulated boot")
 
 	o.must(t, "reset", "--all", "--yes")
@@ -113,7 +113,7 @@ func expect(t testing.TB, when, want, command string) {
 
 // setUpOwnNetwork configures this computer's addresses and a time server. It returns a function that reports the
 // clock's offset from that server.
-func ownComputer(t *testing.T) (offset func() time.Duration) {
+func setUpOwnNetwork(t *testing.T) (offset func() time.Duration) {
 	t.Helper()
 	shell(t, `set -e
 ip link add eth0 type dummy && ip addr add `+ownAddress+`/24 dev eth0 && ip link set eth0 up
@@ -170,7 +170,7 @@ func oddNames() []string {
 
 // setUpUsedHost makes this computer resemble a used server: swap configured in three ways, a firewall with user rules,
 // and a time daemon.
-func ownSettings(t *testing.T) {
+func setUpUsedHost(t *testing.T) {
 	t.Helper()
 	shell(t, `set -e
 for n in 1 2 3; do
@@ -192,7 +192,7 @@ ufw allow proto tcp from 198.18.0.0/15 to any port 9100 comment 'metrics for us'
 ufw allow 10250/tcp
 ufw --force enable`)
 	for port, want := range map[string]bool{"22": true, "9100": true, "10250": true, "6443": false} {
-		if got := letIn(t, port); got != want {
+		if got := firewallAllows(t, port); got != want {
 			t.Fatalf("port %s is open: %t", port, got)
 		}
 	}
@@ -217,7 +217,7 @@ func firewallRules(t *testing.T) string {
 
 // firewallAllows reports whether packets from the peer reach a port of this computer. Nothing has to listen there,
 // because a refused connection also shows that the packets arrived.
-func letIn(t *testing.T, port string) bool {
+func firewallAllows(t *testing.T, port string) bool {
 	t.Helper()
 	r := run(t, "timeout", "2", "ip", "netns", "exec", "other", "bash", "-c", ": <>/dev/tcp/"+ownGateway+"/"+port)
 	switch {
@@ -230,7 +230,7 @@ func letIn(t *testing.T, port string) bool {
 	return false
 }
 
-func ownSwapIsOff(t *testing.T, when string) {
+func checkSwapIsOff(t *testing.T, when string) {
 	t.Helper()
 	expect(t, when, "",
 		"tail -n +2 /proc/swaps; systemctl list-units --plain --no-legend --state=active '*.swap'; grep '^/swap' "+
@@ -239,7 +239,7 @@ func ownSwapIsOff(t *testing.T, when string) {
 }
 
 // checkKernelSettings compares the running kernel with the boot-time configuration files.
-func ownKernelIsSet(t *testing.T, when string) {
+func checkKernelSettings(t *testing.T, when string) {
 	t.Helper()
 	modules := shell(t,
 		"lsmod | awk 'NR > 1 {print $1}'; grep -v '^#' /etc/modules-load.d/kubewright.conf | sed 's/^/wanted /'")
@@ -273,12 +273,12 @@ func ownKernelIsSet(t *testing.T, when string) {
 }
 
 // checkFirewallPorts probes ports and checks that the user's original rules are unchanged.
-func ownFirewallLetsIn(t *testing.T, when, before string) {
+func checkFirewallPorts(t *testing.T, when, before string) {
 	t.Helper()
 	ports := map[string]bool{"22": true, "9100": true, "6443": true, "2380": true, "10250": true, "30000": true,
 		"32767": true, "5000": false, "32768": false}
 	for port, want := range ports {
-		if got := letIn(t, port); got != want {
+		if got := firewallAllows(t, port); got != want {
 			t.Errorf("%s: port %s is open: %t", when, port, got)
 		}
 	}
@@ -293,7 +293,7 @@ func ownFirewallLetsIn(t *testing.T, when, before string) {
 	}
 }
 
-func ownClockIsRight(t *testing.T, offset func() time.Duration) {
+func checkClockSynced(t *testing.T, offset func() time.Duration) {
 	t.Helper()
 	if off := offset(); off.Abs() > time.Second {
 		t.Errorf("the clock is off by %s", off)
@@ -313,7 +313,7 @@ func ownClockIsRight(t *testing.T, offset func() time.Duration) {
 }
 
 // checkUlimits checks the resource limits of a new login session and of a newly started service.
-func ownLimits(t *testing.T, o operator) {
+func checkUlimits(t *testing.T, o operator) {
 	t.Helper()
 	ssh := "ssh -F none -o BatchMode=yes -o UserKnownHostsFile=" + o.home + "/.ssh/known_hosts -i " + o.home +
 		"/.ssh/id_ed25519 root@" + ownAddress
@@ -327,7 +327,7 @@ func ownLimits(t *testing.T, o operator) {
 
 // checkContainerConfinement starts a Pod through the CRI, as the kubelet would. Its container must run in a systemd
 // cgroup, with the default AppArmor profile.
-func ownContainers(t *testing.T, o operator) {
+func checkContainerConfinement(t *testing.T, o operator) {
 	t.Helper()
 	expect(t, "containerd", "active enabled", "systemctl is-active containerd; systemctl is-enabled containerd")
 	list := shell(t, "ctr -n k8s.io images ls")

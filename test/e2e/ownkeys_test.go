@@ -25,10 +25,10 @@ func newSmall(t *testing.T, name string) small {
 	return small{newOperator(t, f, "")}
 }
 
-func (s small) becomes(t *testing.T, more string) {
+func (s small) applyWith(t *testing.T, more string) {
 	t.Helper()
 	s.write(t, filepath.Join(s.dir, "cluster.yaml"), s.fileOf(t, "m1", "m2")+more+"\n")
-	if waits := s.rotates(t, 0); waits != "" {
+	if waits := s.applyRotation(t, 0); waits != "" {
 		t.Fatal(waits)
 	}
 	s.kube(t, "-n kube-system logs deployment/coredns --tail=1")
@@ -51,14 +51,14 @@ func TestOwnCAs(t *testing.T) {
 		openssl req -x509 -newkey rsa:2048 -nodes -days 800 -subj /O=Example/CN=cluster -CA root$n.crt -CAkey root$n.key \
 			-addext basicConstraints=critical,CA:TRUE,pathlen:0 -keyout own$n.key -out own$n.crt
 		cat root$n.crt >>own$n.crt; done`)
-	s.becomes(t, "certificates: {authorities: {kubernetes: {certificate: own1.crt, key: own1.key}}}")
+	s.applyWith(t, "certificates: {authorities: {kubernetes: {certificate: own1.crt, key: own1.key}}}")
 	if !s.verifies(t, "root1.crt", "m1") || s.verifies(t, "root1.crt", "api.example.com") {
 		t.Error("the corporate root does not verify the API server, or verifies a name that it should not")
 	}
 
 	const names = "apiServer: {extraSANs: [api.example.com]}\n"
 	before := s.containers(t, "m1") + s.running(t, "m1")
-	s.becomes(t, names+"certificates: {authorities: {kubernetes: {certificate: own1.crt}}}")
+	s.applyWith(t, names+"certificates: {authorities: {kubernetes: {certificate: own1.crt}}}")
 	if !s.verifies(t, "root1.crt", "api.example.com") || s.containers(t, "m1")+s.running(t, "m1") != before {
 		t.Error("the new name is not served, or adding it caused a restart")
 	}
@@ -66,7 +66,7 @@ func TestOwnCAs(t *testing.T) {
 	s.write(t, filepath.Join(s.dir, "old.crt"), s.on(t, "m1", "cat "+pkiDir+"ca.crt"))
 	const next = "certificates: {authorities: {kubelet: {generation: 1}, " +
 		"kubernetes: {generation: 2, certificate: own2.crt, key: own2.key"
-	s.becomes(t, next+"}}}")
+	s.applyWith(t, next+"}}}")
 	if !s.verifies(t, "old.crt", "m1") {
 		t.Error("the old CA does not verify the API server")
 	}
@@ -74,7 +74,7 @@ func TestOwnCAs(t *testing.T) {
 	if !strings.Contains(r.Stderr, "logged in") {
 		t.Errorf("a kubelet answers a certificate of the Kubernetes CA with %+v", r)
 	}
-	s.becomes(t, next+", forget: 1}}}")
+	s.applyWith(t, next+", forget: 1}}}")
 	if s.verifies(t, "old.crt", "m1") || !s.verifies(t, "root2.crt", "m1") {
 		t.Error("the old CA still verifies the API server, or the new root does not")
 	}
@@ -86,7 +86,7 @@ func TestOwnCAs(t *testing.T) {
 // TestEncryptionChanges turns encryption at rest on, changes the provider and the resources, and turns it off.
 func TestEncryptionChanges(t *testing.T) {
 	s := newSmall(t, "encryption")
-	s.becomes(t, "encryption: {provider: none}")
+	s.applyWith(t, "encryption: {provider: none}")
 	s.kube(t, "create secret generic x --from-literal=a=b")
 	s.kube(t, "create configmap x")
 	for _, c := range []struct{ file, secret, configMap string }{
@@ -94,7 +94,7 @@ func TestEncryptionChanges(t *testing.T) {
 		{"{provider: secretbox, generation: 2}", "k8s:enc:secretbox", ""},
 		{"{provider: none, generation: 3}", "", ""},
 	} {
-		s.becomes(t, "encryption: "+c.file)
+		s.applyWith(t, "encryption: "+c.file)
 		for of, want := range map[string]string{"secrets": c.secret, "configmaps": c.configMap} {
 			stored := s.on(t, "m1", etcdctl(pkiDir+"etcd")+"get --print-value-only /registry/"+of+"/default/x")
 			if !strings.HasPrefix(stored, cmp.Or(want, "k8s\x00")) {
@@ -109,7 +109,7 @@ func TestEncryptionChanges(t *testing.T) {
 // TestSingleKeys rotates some keys of a cluster and checks that the others are unchanged.
 func TestSingleKeys(t *testing.T) {
 	s := newSmall(t, "keys")
-	s.becomes(t, "")
+	s.applyWith(t, "")
 	s.inSequence(t, part{"service account key", s.rotateTokenKey}, part{"expired CAs", s.recoverExpiredCAs})
 }
 
@@ -117,9 +117,9 @@ func TestSingleKeys(t *testing.T) {
 // distrust forces them to.
 func (s small) rotateTokenKey(t *testing.T) {
 	s.must(t, "certificates", "rotate", "--service-accounts")
-	mentions(t, s.rotates(t, 0), "Pods with old tokens: kube-flannel/")
+	mentions(t, s.applyRotation(t, 0), "Pods with old tokens: kube-flannel/")
 	s.must(t, "certificates", "distrust", "--service-accounts", "--apply", "--yes")
-	s.finished(t, 1, "service-accounts 2 done")
+	s.checkRotated(t, 1, "service-accounts 2 done")
 	for _, m := range s.names(t) {
 		s.on(t, m, "for f in /var/lib/kubelet/pods/*/volumes/*projected/*/token; do kubectl --kubeconfig=/dev/null "+
 			"--certificate-authority="+pkiDir+"ca.crt --server=https://"+s.address(t, "m1")+":6443 --token=$(cat $f) "+
@@ -150,7 +150,7 @@ func (s small) recoverExpiredCAs(t *testing.T) {
 	s.machines(t, "restart", "--all")
 	mentions(t, s.run(t, "status").stdout, "kubewright certificates rotate")
 	s.run(t, "certificates", "rotate", "--ca", "kubernetes", "--ca", "etcd", "--ca", "front-proxy")
-	s.rotates(t, 0)
-	s.finished(t, 2, "encryption 1 done")
+	s.applyRotation(t, 0)
+	s.checkRotated(t, 2, "encryption 1 done")
 	s.must(t, "status")
 }

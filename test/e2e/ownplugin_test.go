@@ -55,7 +55,7 @@ func TestOwnPlugin(t *testing.T) {
 	s.on(t, "m2", "cp -f /bin/false /opt/cni/bin/macvlan && /opt/cni/bin/loopback")
 	s.nothing(t, "after an installer replaced a plugin")
 
-	s.installsCalico(t)
+	s.installCalico(t)
 	s.statusSays(t, "e2e is healthy")
 	mentions(t, s.kube(t, "get ippools -o jsonpath={.items[*].spec.cidr}"), "10.244.0.0/16") // from kubeadm-config
 	if reach := s.podNetwork(t).PodNetwork; reach.DNS.Reached == 0 {
@@ -116,7 +116,7 @@ func calicoManifest(t *testing.T, name string) string {
 }
 
 // installCalico imports the images that the upstream manifest names, and applies the manifest unchanged.
-func (s small) installsCalico(t *testing.T) {
+func (s small) installCalico(t *testing.T) {
 	t.Helper()
 	dir, manifest := t.TempDir(), calicoManifest(t, "calico-vxlan.yaml")
 	s.write(t, filepath.Join(dir, "calico.yaml"), manifest)

@@ -54,23 +54,23 @@ type packageHost struct {
 }
 
 // requestPackages writes a cluster file that requests the named packages.
-func (h packageHost) ask(t *testing.T, names, more string) {
+func (h packageHost) requestPackages(t *testing.T, names, more string) {
 	t.Helper()
 	h.write(t, filepath.Join(h.dir, "cluster.yaml"), h.file(t,
 		fmt.Sprintf("hostPreparation: {packageManagers: {%s: {packages: [%s], %s}}}\n", h.name, names, more)))
 }
 
-func (h packageHost) has(t *testing.T, want string) {
+func (h packageHost) checkInstalled(t *testing.T, want string) {
 	t.Helper()
 	if got := h.on(t, "m1", h.list+" | sort | xargs"); got != want {
 		t.Errorf("installed packages are %q, want %q", got, want)
 	}
 }
 
-func (h packageHost) applies(t *testing.T, want string) {
+func (h packageHost) applyAndCheck(t *testing.T, want string) {
 	t.Helper()
 	h.must(t, "apply", "--yes")
-	h.has(t, want)
+	h.checkInstalled(t, want)
 	h.nothing(t, "after apply")
 }
 
@@ -139,8 +139,8 @@ func (h packageHost) fromBundle(t *testing.T) {
 		names += ", open-iscsi, nfs-common"
 		works += " && systemctl is-active iscsid.socket && systemctl is-enabled iscsid.socket && rpcinfo -p"
 	}
-	h.ask(t, names, "")
-	h.applies(t, "kw-old")
+	h.requestPackages(t, names, "")
+	h.applyAndCheck(t, "kw-old")
 	h.on(t, "m1", works)
 	h.must(t, "reset", "--all", "--yes")
 	if left := difference(snapshotOf(before), snapshotOf(h.on(t, "m1", look))); len(left) > 0 {
@@ -158,17 +158,17 @@ func (h packageHost) fromRepository(t *testing.T) {
 		{"kw-api", "right.asc", "there is no package named kw-api"},
 		{"kw-rival", "right.asc", "would remove kw-old"},
 	} {
-		h.ask(t, c.name, source+c.key)
+		h.requestPackages(t, c.name, source+c.key)
 		r := h.run(t, "apply", "--yes")
 		t.Log(r.lastError())
 		if r.code != 1 || !strings.Contains(strings.Join(strings.Fields(r.stdout+r.stderr), " "), c.says) {
 			t.Errorf("%v: exit code %d\n%s%s", c, r.code, r.stdout, r.stderr)
 		}
-		h.has(t, "kw-old")
+		h.checkInstalled(t, "kw-old")
 	}
 
 	// The power fails in the middle of the installation.
-	h.ask(t, "kw-client, kw-old", source+"right.asc")
+	h.requestPackages(t, "kw-client, kw-old", source+"right.asc")
 	h.on(t, "m1", "touch /run/stall")
 	s := h.start(t, "apply", "--yes", "--output", "json")
 	h.until(t, "test -e /run/stalled")
@@ -177,29 +177,29 @@ func (h packageHost) fromRepository(t *testing.T) {
 	s.end()
 	h.machines(t, "start", "m1")
 	h.serve(t)
-	h.applies(t, "kw-base kw-client kw-lib kw-old")
+	h.applyAndCheck(t, "kw-base kw-client kw-lib kw-old")
 	h.on(t, "m1", "systemctl is-active kw-client.socket")
 
 	if h.name == "apt" {
 		source = "source: '" + h.url + "/debian', suite: stable main, key: "
 	}
-	h.ask(t, "kw-tool", source+"right.asc")
-	h.applies(t, "kw-old kw-tool")
+	h.requestPackages(t, "kw-tool", source+"right.asc")
+	h.applyAndCheck(t, "kw-old kw-tool")
 	h.waitsForLock(t, "reset", "--all")
-	h.has(t, "kw-old")
+	h.checkInstalled(t, "kw-old")
 	h.on(t, "m1", "! id kw-client && ! systemctl is-active kw-client.socket")
 
 	h.on(t, "m1", "url="+h.url+"; "+h.sources)
-	h.ask(t, "kw-client", "source: host")
+	h.requestPackages(t, "kw-client", "source: host")
 	h.waitsForLock(t, "apply")
-	h.has(t, "kw-base kw-client kw-lib kw-old")
+	h.checkInstalled(t, "kw-base kw-client kw-lib kw-old")
 
 	// Packages that others now depend on stay. Plans and removals need no package source.
 	h.on(t, "m1", h.theirs+" && systemctl stop repository")
 	h.nothing(t, "without a source")
-	h.ask(t, "", "")
-	h.applies(t, "kw-base kw-lib kw-old kw-theirs")
+	h.requestPackages(t, "", "")
+	h.applyAndCheck(t, "kw-base kw-lib kw-old kw-theirs")
 	h.must(t, "reset", "--all", "--yes")
-	h.has(t, "kw-base kw-lib kw-old kw-theirs")
+	h.checkInstalled(t, "kw-base kw-lib kw-old kw-theirs")
 	h.on(t, "m1", h.erase+" kw-base kw-lib kw-theirs && userdel kw-client")
 }

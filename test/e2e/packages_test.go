@@ -22,7 +22,7 @@ import (
 
 // fakeTimesyncd is a script that builds and installs a stand-in for the systemd-timesyncd package, adds it to the
 // machine's package sources, and edits its configuration as an administrator would.
-const keeper = `set -e
+const fakeTimesyncd = `set -e
 d=/root/keeper; mkdir -p $d/DEBIAN $d/etc/systemd/timesyncd.conf.d $d/lib/systemd/system $d/lib/systemd
 cat >$d/DEBIAN/control <<.
 Package: systemd-timesyncd
@@ -75,7 +75,7 @@ func (w withFile) Open(digest string) (io.ReadCloser, error) {
 func TestPackagesReplace(t *testing.T) {
 	f := newFixture(t, "replace")
 	f.machines(t, "up", "--count", "1")
-	f.on(t, "m1", keeper)
+	f.on(t, "m1", fakeTimesyncd)
 	data := os.Getenv("XDG_DATA_HOME")
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
 		data = filepath.Join(home, ".local", "share") // where make stores the bundles

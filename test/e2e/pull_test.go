@@ -159,7 +159,7 @@ func TestPulledBundle(t *testing.T) {
 		runs := func(data, kubelet string) {
 			t.Helper()
 			t.Setenv("XDG_DATA_HOME", data)
-			s.becomes(t, "")
+			s.applyWith(t, "")
 			if got := s.on(t, "m2", "readlink /proc/$(systemctl show -P MainPID kubelet)/exe"); got != kubelet {
 				t.Errorf("the kubelet is %s, want %s", got, kubelet)
 			}

@@ -28,7 +28,7 @@ const registryPassword = "correct horse: battery"
 type registryUser struct{ options []remote.Option }
 
 // pushBundle pushes the bundle to the cluster's registry and returns a user that trusts the CA saved by that command.
-func (o operator) pushesBundle(t *testing.T) registryUser {
+func (o operator) pushBundle(t *testing.T) registryUser {
 	t.Helper()
 	mentions(t, o.must(t, "bundle", "push", "--save-ca", "ca.crt"), "docker login --username admin")
 	roots := x509.NewCertPool()
@@ -80,7 +80,7 @@ func (u registryUser) mustPush(t *testing.T, address, tag string) v1.Hash {
 	return digest
 }
 
-func (u registryUser) finds(t *testing.T, address string, tags map[string]v1.Hash) {
+func (u registryUser) checkTags(t *testing.T, address string, tags map[string]v1.Hash) {
 	t.Helper()
 	for tag, digest := range tags {
 		if err := u.pull(address, tag, digest); err != nil {
@@ -132,7 +132,7 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 }
 
 // waitForRegistry waits until the named health check of a registry succeeds.
-func (o operator) registryIs(t *testing.T, machine, health string) {
+func (o operator) waitForRegistry(t *testing.T, machine, health string) {
 	t.Helper()
 	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // pulls verify the certificate
@@ -204,7 +204,7 @@ func TestThirdReference(t *testing.T) {
 	}
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
-	u := o.pushesBundle(t)
+	u := o.pushBundle(t)
 	o.runsFromMirror(t, "both")
 	o.dockerPushes(t, vip+":5000")
 
@@ -213,34 +213,34 @@ func TestThirdReference(t *testing.T) {
 	u.mustPush(t, vip, "moved")
 	tags := u.during(t, vip, func() { o.machines(t, "kill", first) })
 	tags["moved"] = u.mustPush(t, vip, "moved")
-	u.finds(t, vip, tags)
+	u.checkTags(t, vip, tags)
 	o.runsFromMirror(t, "one")
 
 	back := time.Now()
 	o.machines(t, "start", first)
-	o.registryIs(t, first, "ready")
-	u.finds(t, o.address(t, first), map[string]v1.Hash{"moved": tags["moved"]})
-	o.registryIs(t, first, "peers")
-	o.registryIs(t, first, "replicated")
+	o.waitForRegistry(t, first, "ready")
+	u.checkTags(t, o.address(t, first), map[string]v1.Hash{"moved": tags["moved"]})
+	o.waitForRegistry(t, first, "peers")
+	o.waitForRegistry(t, first, "replicated")
 	t.Logf("%s has all images %s after it was switched on", first, time.Since(back))
 	if time.Since(back) > time.Minute {
 		t.Error("replication took more than a minute")
 	}
 	o.machines(t, "kill", second)
-	u.finds(t, o.address(t, first), tags)
+	u.checkTags(t, o.address(t, first), tags)
 
 	u.mustPush(t, o.address(t, first), "conflict")
 	o.on(t, first, "systemctl stop kubewright-registry")
 	o.machines(t, "start", second)
-	o.registryIs(t, second, "ready")
+	o.waitForRegistry(t, second, "ready")
 	tags["conflict"] = u.mustPush(t, o.address(t, second), "conflict")
 	mentions(t, o.run(t, "status").stdout, "kubewright-registry.service is inactive", "cannot reach "+first)
 	o.must(t, "apply", "--yes")
 	for m, other := range map[string]string{first: second, second: first} {
-		o.registryIs(t, m, "peers")
-		o.registryIs(t, m, "replicated")
+		o.waitForRegistry(t, m, "peers")
+		o.waitForRegistry(t, m, "replicated")
 		o.on(t, other, "systemctl stop kubewright-registry")
-		u.finds(t, vip, tags)
+		u.checkTags(t, vip, tags)
 		o.on(t, other, "systemctl start kubewright-registry")
 	}
 	mentions(t, o.must(t, "logs", second, "registry"), "admin pushed team/app:conflict")
@@ -274,7 +274,7 @@ func TestRegistryIsKept(t *testing.T) {
 	wants("/srv/images")
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "! command -v kubelet && ! command -v containerd")
-	u := o.pushesBundle(t)
+	u := o.pushBundle(t)
 	o.runsFromMirror(t, "before")
 	tags := map[string]v1.Hash{"kept": u.mustPush(t, at, "kept")}
 
@@ -309,13 +309,13 @@ func TestRegistryIsKept(t *testing.T) {
 
 	wants("/srv/moved") // the images survive only if the hosts restart one at a time
 	o.must(t, "apply", "--yes")
-	u.finds(t, at, tags)
+	u.checkTags(t, at, tags)
 
 	o.must(t, "certificates", "rotate", "--ca", "kubernetes", "--distrust-old")
 	o.staged(t)
-	o.pushesBundle(t).finds(t, at, tags)
+	o.pushBundle(t).checkTags(t, at, tags)
 	o.runsFromMirror(t, "after")
-	o.registryIs(t, "m1", "peers")
-	o.registryIs(t, "m2", "peers")
+	o.waitForRegistry(t, "m1", "peers")
+	o.waitForRegistry(t, "m2", "peers")
 	o.planEmpty(t)
 }

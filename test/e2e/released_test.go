@@ -81,12 +81,12 @@ func takeOverSecondRelease(t *testing.T) {
 	old.must(t, "apply", "--yes")
 	o.kube(t, "create secret generic kept --from-literal=is=old")
 	old.must(t, "certificates", "rotate", "--all", "--distrust-old", "--apply", "--yes")
-	old.finished(t, 2)
+	old.checkRotated(t, 2)
 	old.must(t, "backup", "now")
-	name := old.kept(t)[0].Name
+	name := old.listBackups(t)[0].Name
 	old.must(t, "backup", "get", name, "--to", "old.backup")
 	o.takeOver(t, old, "m1", "m2")
-	o.finished(t, 2)
+	o.checkRotated(t, 2)
 
 	tested := o.run(t, "backup", "test", name)
 	if tested.code != 0 || !strings.Contains(tested.stdout+tested.stderr, "unsigned") {
@@ -97,7 +97,7 @@ func takeOverSecondRelease(t *testing.T) {
 	if got := o.kube(t, "get secret kept -o jsonpath={.data.is}"); got != "b2xk" {
 		t.Errorf("the restored Secret holds %q", got)
 	}
-	o.finished(t, 2)
+	o.checkRotated(t, 2)
 
 	o.must(t, "node", "add", "m3", o.address(t, "m3"), "--apply", "--yes")
 	o.planEmpty(t)

@@ -36,22 +36,22 @@ func TestRenewal(t *testing.T) {
 	t.Run("stacked etcd", func(t *testing.T) {
 		planes := []string{"m1", "m2", "m3"}
 		o := renewalMachines(t, "renewal", 3)
-		o.hourly(t, map[string]string{"control-plane, worker": "m1 m2 m3"}, "")
+		o.applyHourlyCerts(t, map[string]string{"control-plane, worker": "m1 m2 m3"}, "")
 		o.renewedInTime(t, planes...)
 		o.tookTurns(t, planes...)
-		o.offTooLong(t)
+		o.bootWithExpiredCerts(t)
 		o.healthyAgain(t)
 		o.planEmpty(t)
 	})
 	t.Run("dedicated etcd", func(t *testing.T) {
 		o := renewalMachines(t, "signer", 3)
 		before := map[string][]string{"m1": o.snapshot(t, "m1"), "m2": o.snapshot(t, "m2")}
-		o.hourly(t, map[string]string{"control-plane": "m1", "etcd": "m2", "worker": "m3"},
+		o.applyHourlyCerts(t, map[string]string{"control-plane": "m1", "etcd": "m2", "worker": "m3"},
 			"backup: {disabled: true}\netcd: {events: {hosts: [m2]}}\n")
 		o.renewedInTime(t, "m1", "m2")
 		o.healthyAgain(t) // a stopped timer is only a warning
 		o.statusSays(t, "kubewright-renewal.timer is not active")
-		o.offTooLong(t)
+		o.bootWithExpiredCerts(t)
 		o.eventuallyOn(t, "m2", "renewal to fail", "systemctl is-failed kubewright-renewal.service", "failed")
 		o.statusSays(t, "the last run of kubewright-renewal.service failed")
 		o.must(t, "apply", "--yes")
@@ -95,7 +95,7 @@ func TestUntouched(t *testing.T) {
 		t.Error("the API server, etcd or the kubelet of m1 was restarted")
 	}
 	o.healthyAgain(t)
-	o.backedUp(t)
+	o.checkBackup(t)
 }
 
 func renewalMachines(t *testing.T, name string, count int) operator {
@@ -106,7 +106,7 @@ func renewalMachines(t *testing.T, name string, count int) operator {
 }
 
 // applyHourlyCerts creates a cluster whose certificates are valid for one hour.
-func (o operator) hourly(t *testing.T, roles map[string]string, more string) {
+func (o operator) applyHourlyCerts(t *testing.T, roles map[string]string, more string) {
 	t.Helper()
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, roles)+"certificates: {validity: 1h}\n"+more)
 	o.must(t, "apply", "--yes")
@@ -165,7 +165,7 @@ func (o operator) tookTurns(t *testing.T, planes ...string) {
 }
 
 // bootWithExpiredCerts reboots all machines with expired certificates.
-func (o operator) offTooLong(t *testing.T) {
+func (o operator) bootWithExpiredCerts(t *testing.T) {
 	t.Helper()
 	for _, m := range o.names(t) {
 		o.on(t, m, "systemctl stop kubelet")

@@ -34,7 +34,7 @@ done; true`
 	}
 	const both = "runtime.slice runtime.slice runtime=2 system=1"
 	apply("pods")
-	o.allocatable(t, "m2", 500, 3<<10+500)
+	o.checkAllocatable(t, "m2", 500, 3<<10+500)
 	mentions(t, o.on(t, "m2", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --server=https://127.0.0.1:6443 "+
 		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // through the worker's local load balancer
 	o.must(t, "backup", "now")
@@ -58,7 +58,7 @@ done; true`
 }
 
 // checkAllocatable checks that a node's allocatable resources are its capacity minus milliCPU and minus memory MiB.
-func (o operator) allocatable(t *testing.T, node string, milliCPU, memory int) {
+func (o operator) checkAllocatable(t *testing.T, node string, milliCPU, memory int) {
 	t.Helper()
 	got := o.kube(t, "get node "+node+" -o jsonpath='{.status.capacity.cpu} {.status.allocatable.cpu} "+
 		"{.status.capacity.memory} {.status.allocatable.memory}'")

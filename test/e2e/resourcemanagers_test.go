@@ -53,7 +53,7 @@ func TestCPUAndMemory(t *testing.T) {
 	}); ended != nil {
 		t.Fatalf("apply exited with %d before it removed a checkpoint:\n%s", ended.code, ended.stderr)
 	}
-	o.drainsInTurn(t, "static Static", 2)
+	o.checkRollingDrain(t, "static Static", 2)
 	o.pods(t, "pinned", image, 1, "nodeSelector: {kubernetes.io/hostname: m2}, ", "limits: {cpu: 1, memory: 64Mi}")
 	o.eventuallyOn(t, "m2", "a Pod to get an exclusive CPU",
 		"grep -q entries /var/lib/kubelet/cpu_manager_state && echo yes", "yes")
@@ -68,12 +68,12 @@ func TestCPUAndMemory(t *testing.T) {
 	}
 
 	kubelet("")
-	o.drainsInTurn(t, "none None", 3)
+	o.checkRollingDrain(t, "none None", 3)
 }
 
 // checkRollingDrain runs apply. It checks that at least minDrains nodes are drained, that each worker is back before
 // the next one is drained, and that all kubelet checkpoints then have the given policies.
-func (o operator) drainsInTurn(t *testing.T, policies string, minDrains int) {
+func (o operator) checkRollingDrain(t *testing.T, policies string, minDrains int) {
 	t.Helper()
 	start, drains := time.Now(), 0
 	o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {

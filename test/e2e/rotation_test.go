@@ -14,7 +14,7 @@ import (
 )
 
 // applyRotation runs apply and logs its timeline. It returns the messages about what the rotations are waiting for.
-func (o operator) rotates(t *testing.T, code int) (waits string) {
+func (o operator) applyRotation(t *testing.T, code int) (waits string) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	s.until(func(v event.Event) bool {
@@ -46,7 +46,7 @@ func (o operator) unfinished(t *testing.T, generation int) (list []string) {
 	return list
 }
 
-func (o operator) finished(t *testing.T, generation int, but ...string) {
+func (o operator) checkRotated(t *testing.T, generation int, but ...string) {
 	t.Helper()
 	if got := o.unfinished(t, generation); !slices.Equal(got, but) {
 		t.Fatalf("keys that have not completed generation %d: %q; want %q", generation, got, but)
@@ -65,7 +65,7 @@ func TestRotation(t *testing.T) {
 	o.on(t, "m1", kubectl+`create -f - <<<'{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "legacy",
 		"annotations": {"kubernetes.io/service-account.name": "default"}}, "type": "kubernetes.io/service-account-token"}'`)
 	o.must(t, "kubeconfig", "--merge")
-	stolen := o.robbed(t)
+	stolen := o.stealKeys(t)
 	unnoticed := func(what string) {
 		t.Helper()
 		l.unnoticed(t, what)
@@ -84,11 +84,11 @@ func TestRotation(t *testing.T) {
 	f.machines(t, "stop", "m5")
 
 	t.Log(o.run(t, "certificates", "rotate", "--all").stdout)
-	mentions(t, o.rotates(t, 1), "unreachable hosts: m5", "old kubeconfigs: writer (", "default/old-client",
+	mentions(t, o.applyRotation(t, 1), "unreachable hosts: m5", "old kubeconfigs: writer (", "default/old-client",
 		"Secrets with old tokens: default/legacy")
-	o.finished(t, 2, "kubernetes 2 issued", "service-accounts 2 issued")
+	o.checkRotated(t, 2, "kubernetes 2 issued", "service-accounts 2 issued")
 	unnoticed("until the rotation waits")
-	stolen.opens(t, "API by certificate", "API by token", "kubelet", "aggregated API servers")
+	stolen.checkAccess(t, "API by certificate", "API by token", "kubelet", "aggregated API servers")
 
 	// The worker returns with its old credentials, and the writer gets a new kubeconfig.
 	f.machines(t, "start", "m5")
@@ -99,28 +99,28 @@ func TestRotation(t *testing.T) {
 	}
 	l.api = o.writes(t, "m4")
 	l.api.more(t, 2)
-	o.rotates(t, 0)
-	o.finished(t, 2, "service-accounts 2 issued")
+	o.applyRotation(t, 0)
+	o.checkRotated(t, 2, "service-accounts 2 issued")
 	unnoticed("the old CA is retired")
-	stolen.opens(t, "API by token")
+	stolen.checkAccess(t, "API by token")
 
 	o.must(t, "certificates", "forget", "--ca", "kubernetes")
-	mentions(t, o.rotates(t, 0), "before the new CA was trusted: ",
+	mentions(t, o.applyRotation(t, 0), "before the new CA was trusted: ",
 		"a copy of the old CA: ValidatingWebhookConfiguration cast")
 	c.restartOldClient(t)
 	o.must(t, "certificates", "distrust", "--service-accounts")
-	o.rotates(t, 0)
-	o.finished(t, 2)
+	o.applyRotation(t, 0)
+	o.checkRotated(t, 2)
 	unnoticed("old tokens are rejected")
-	stolen.opens(t)
-	stolen.destroyed(t, "m1", "m2", "m3")
+	stolen.checkAccess(t)
+	stolen.checkKeysDeleted(t, "m1", "m2", "m3")
 	l.end(t)
 
 	o.on(t, "m1", "kubectl --kubeconfig=/dev/null --certificate-authority="+pkiDir+"ca.crt --server=https://m1:6443 "+
 		"--token=$("+kubectl+"get secret legacy -o jsonpath={.data.token} | base64 -d) get --raw /api")
 	o.must(t, "kubeconfig", "--merge")
-	o.backedUp(t)
-	o.judged(t)
+	o.checkBackup(t)
+	o.checkKubeadm(t)
 	o.secrets(t, o.must(t, "certificates")+o.must(t, "plan", "--full", "--detailed-exitcode"))
 }
 
@@ -133,7 +133,7 @@ func TestRotationKilled(t *testing.T) {
 	o := newOperator(t, f, "")
 	o.must(t, "apply", "--yes")
 	o.must(t, "node", "drain", "m5", "--yes")
-	stolen := o.robbed(t)
+	stolen := o.stealKeys(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	f.machines(t, "stop", "m5")
 	kills, died := 0, false
@@ -153,7 +153,7 @@ func TestRotationKilled(t *testing.T) {
 			died = true
 			f.machines(t, "kill", "m2")
 			mentions(t, o.run(t, "plan").stdout, "is waiting for unreachable hosts: m2")
-			o.rotates(t, 1)
+			o.applyRotation(t, 1)
 			o.kube(t, "create secret generic meanwhile")
 			f.machines(t, "start", "m2")
 		}
@@ -161,13 +161,13 @@ func TestRotationKilled(t *testing.T) {
 	if t.Logf("killed %d times", kills); kills < 12 || !died {
 		t.Errorf("too few kills, or the control plane node was never powered off")
 	}
-	o.finished(t, 2)
-	stolen.opens(t)
+	o.checkRotated(t, 2)
+	stolen.checkAccess(t)
 	f.machines(t, "start", "m5")
-	o.rotates(t, 0)
+	o.applyRotation(t, 0)
 	o.ready(t)
 	o.kube(t, "get secret meanwhile")
-	stolen.destroyed(t, "m1", "m2", "m3")
+	stolen.checkKeysDeleted(t, "m1", "m2", "m3")
 	o.must(t, "status")
 }
 
@@ -179,7 +179,7 @@ func TestRotationRestored(t *testing.T) {
 	o := newOperator(t, f, "")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
 	o.must(t, "apply", "--yes")
-	stolen := o.robbed(t)
+	stolen := o.stealKeys(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	var saved []string
 	for ended := (*output)(nil); ended == nil; {
@@ -193,15 +193,15 @@ func TestRotationRestored(t *testing.T) {
 			return v.Kind == event.ResourceDone && v.Step == "key record"
 		})
 	}
-	o.finished(t, 2)
+	o.checkRotated(t, 2)
 	restore := func(i int, more ...string) {
 		t.Helper()
 		o.must(t, append([]string{"restore", saved[i], "--yes", "--cluster", "e2e"}, more...)...)
 		if got := o.kube(t, "get secrets -o name"); len(strings.Fields(got)) != i+1 {
 			t.Errorf("after the restore of %s there are %s", saved[i], got)
 		}
-		o.finished(t, 2)
-		stolen.opens(t)
+		o.checkRotated(t, 2)
+		stolen.checkAccess(t)
 	}
 	for i := range saved {
 		restore(i)

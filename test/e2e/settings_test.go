@@ -60,11 +60,11 @@ func TestSettings(t *testing.T) {
 	write := func(name, content string) { o.write(t, filepath.Join(o.dir, name), content) }
 	write("cluster.yaml", base)
 	o.must(t, "apply", "--yes")
-	o.holds(t, "m1")
+	o.waitForVIP(t, "m1")
 	for _, m := range []string{"m1", "m2"} {
 		o.copyTo(t, m, bench, "/root/bench")
 	}
-	o.benchmarked(t, page, false)
+	o.checkBenchmark(t, page, false)
 	o.execIsAudited(t)
 	const privileged = "run p --image=none --privileged --dry-run=server"
 	if r := o.try(t, "m1", kubectl+privileged); r.ExitCode != 0 || !strings.Contains(r.Stderr, "violate PodSecurity") {
@@ -87,7 +87,7 @@ func TestSettings(t *testing.T) {
 		strings.Replace(page.hardened, "controllerManager:", flagsWithFiles+"controllerManager:", 1))
 	said := o.must(t, "apply", "--yes")
 	o.planEmpty(t)
-	o.benchmarked(t, page, true)
+	o.checkBenchmark(t, page, true)
 	if r := o.try(t, "m1", kubectl+privileged); r.ExitCode == 0 || !strings.Contains(r.Stderr, "violates PodSecurity") {
 		t.Errorf("a privileged Pod is not rejected: %+v", r)
 	}

@@ -49,7 +49,7 @@ func TestSecondReference(t *testing.T) {
 	mentions(t, o.on(t, "m1", "grep etcd-servers /etc/kubernetes/manifests/kube-apiserver.yaml"), ":4001")
 	mentions(t, o.on(t, "m4", "cat /var/lib/kubelet/config.yaml"), "pki/kubelet-ca.crt", "serializeImagePulls: false")
 	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
-	o.hooked(t, "m4")
+	o.checkWebhook(t, "m4")
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
 		t.Error("no logs for the API server on m1")
 	}
@@ -79,7 +79,7 @@ func TestSecondReference(t *testing.T) {
 
 // checkWebhook checks that API servers reach a host-network admission webhook through its Service, by making it deny a
 // request.
-func (o operator) hooked(t *testing.T, on string) {
+func (o operator) checkWebhook(t *testing.T, on string) {
 	t.Helper()
 	const name = "hook.default.svc"
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -217,7 +217,7 @@ func TestEtcdClusters(t *testing.T) {
 	}
 
 	// The etcd hosts also become nodes, and their members keep running.
-	before := o.runs(t, "m3", "etcd")
+	before := o.runningContainerID(t, "m3", "etcd")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2",
 		"etcd, worker": "m3 m4 m5", "worker": "m6"})+"etcd: {events: {hosts: [m3, m4, m5]}}\n")
 	o.must(t, "apply", "--yes")
@@ -225,7 +225,7 @@ func TestEtcdClusters(t *testing.T) {
 	if got := o.kube(t, "get nodes -o jsonpath='{.items[*].metadata.name}'"); got != "m1 m2 m3 m4 m5 m6" {
 		t.Errorf("the nodes are %q; want all six", got)
 	}
-	if now := o.runs(t, "m3", "etcd"); now != before {
+	if now := o.runningContainerID(t, "m3", "etcd"); now != before {
 		t.Error("the etcd member on m3 restarted when its host became a node")
 	}
 }

@@ -82,7 +82,7 @@ func TestEtcdRollback(t *testing.T) {
 	}
 	start(0, 1) // one of these stays the leader
 	start(2)
-	server := etcd.AskServer(t.Context(), config, e.urls[2], "/registry")
+	server := etcd.QueryServer(t.Context(), config, e.urls[2], "/registry")
 	data, old := filepath.Join(e.dir, "data2"), filepath.Join(e.dir, "old")
 	e.kill(2)
 	must(t, "cp", "-a", data, old)

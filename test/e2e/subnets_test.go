@@ -19,7 +19,7 @@ func (subnets) internal(machine string) string {
 }
 
 // vxlanScript returns a script that creates a VXLAN interface whose frames are sent to the given addresses.
-func wire(name string, id, mtu int, to ...string) string {
+func vxlanScript(name string, id, mtu int, to ...string) string {
 	script := fmt.Sprintf("set -e; ip link add %s mtu %d up type vxlan id %d dstport %d", name, mtu, id, 5000+id)
 	for _, address := range to {
 		script += "; bridge fdb append 00:00:00:00:00:00 dev " + name + " dst " + address
@@ -41,7 +41,7 @@ func newSubnets(t *testing.T, name string) subnets {
 					others = append(others, s.address(t, other))
 				}
 			}
-			s.on(t, m, wire(link, n, 1450, others...)+"; ip address add "+cmp.Or(s.internal(m), router)+"/24 dev "+link)
+			s.on(t, m, vxlanScript(link, n, 1450, others...)+"; ip address add "+cmp.Or(s.internal(m), router)+"/24 dev "+link)
 			if m != "m4" {
 				s.on(t, m, fmt.Sprintf("ip route add 198.19.25%d.0/24 via %s", 3-n, router))
 			}
@@ -53,7 +53,7 @@ func newSubnets(t *testing.T, name string) subnets {
 
 // writeNetwork writes the cluster file with the given network section. It enables the DNS cache, which status queries
 // from Pods.
-func (s subnets) wants(t *testing.T, network string) {
+func (s subnets) writeNetwork(t *testing.T, network string) {
 	t.Helper()
 	file := s.fileOf(t, "m1", "m2 m3")
 	for _, m := range []string{"m1", "m2", "m3"} {
@@ -66,20 +66,20 @@ func (s subnets) wants(t *testing.T, network string) {
 
 // startServiceTraffic deploys a Service with a Pod on each worker and a PodDisruptionBudget, and starts a client that
 // sends it five requests per second.
-func (s subnets) serves(t *testing.T) *client {
+func (s subnets) startServiceTraffic(t *testing.T) *client {
 	t.Helper()
 	budget, _, _ := strings.Cut(guarded, "---")
 	s.kube(t, "apply -f - <<'EOF'\n"+strings.ReplaceAll(served, "IMAGE", s.testserver(t, "m2", "m3"))+"---\n"+
 		budget+"EOF")
 	s.kube(t, "rollout status deployment/served --timeout=5m")
-	return s.asks(t, "m2")
+	return s.queriesService(t, "m2")
 }
 
 // applyNetwork applies a network section. It checks that no request failed unless the plan warned of an outage, that
 // the cluster is healthy, and that the next plan is empty.
-func (s subnets) changes(t *testing.T, c *client, network string) {
+func (s subnets) applyNetwork(t *testing.T, c *client, network string) {
 	t.Helper()
-	s.wants(t, network)
+	s.writeNetwork(t, network)
 	warned := strings.Contains(s.must(t, "plan"), "Pods cannot reach other nodes for a few seconds")
 	c.begin()
 	start := time.Now()
@@ -112,14 +112,14 @@ spec:
   ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}]}]
 `
 
-func (o operator) probed(t *testing.T, nodes ...string) {
+func (o operator) deployProbePods(t *testing.T, nodes ...string) {
 	t.Helper()
 	o.testserver(t, nodes...)
 	o.kube(t, "apply -f - <<'EOF'\n"+probes+"EOF")
 }
 
 // probePod returns the name and address of the probe Pod on a node.
-func (o operator) probe(t *testing.T, node string) (name, address string) {
+func (o operator) probePod(t *testing.T, node string) (name, address string) {
 	t.Helper()
 	o.kube(t, "rollout status daemonset/probe --timeout=3m")
 	name, address, _ = strings.Cut(strings.TrimSpace(o.kube(t, "get pods -l app=probe --field-selector spec.nodeName="+
@@ -129,10 +129,10 @@ func (o operator) probe(t *testing.T, node string) (name, address string) {
 
 // checkPolicy checks that the probe Pod on one node reaches the one on another when it has the friend label. Without
 // the label, the connection must time out if enforced is true, and succeed otherwise.
-func (o operator) enforces(t *testing.T, from, to string, enforced bool) {
+func (o operator) checkPolicy(t *testing.T, from, to string, enforced bool) {
 	t.Helper()
-	pod, _ := o.probe(t, from)
-	target, _ := o.probe(t, to)
+	pod, _ := o.probePod(t, from)
+	target, _ := o.probePod(t, to)
 	address := "$(" + kubectl + "get pod " + target + " -o jsonpath={.status.podIP})"
 	connect := kubectl + "exec " + pod + " -- /testserver connect " + address + ":8080 2>&1 && echo reached; true"
 	o.kube(t, "label --overwrite pod "+pod+" friend=no")

@@ -23,7 +23,7 @@ func etcdctl(dir string) string {
 		"/healthcheck-client.crt --key=" + dir + "/healthcheck-client.key "
 }
 
-func (o operator) robbed(t *testing.T) thief {
+func (o operator) stealKeys(t *testing.T) thief {
 	t.Helper()
 	o.on(t, "m1", "rm -rf /root/stolen; cp -r /etc/kubernetes /root/stolen; "+kubectl+
 		"create token default --duration=24h >/root/stolen/token")
@@ -45,12 +45,12 @@ func (o operator) robbed(t *testing.T) thief {
 		"Secrets in etcd": etcdctl(pkiDir+"etcd") + "get --prefix /registry/secrets/ | " +
 			`grep -qaF ":v1:$(awk '/name:/ {print $NF}' /root/stolen/encryption.yaml):"`,
 	}}
-	h.opens(t, append(slices.Collect(maps.Keys(h.doors)), "API by front proxy")...)
+	h.checkAccess(t, append(slices.Collect(maps.Keys(h.doors)), "API by front proxy")...)
 	return h
 }
 
 // checkAccess checks that the stolen keys grant exactly the given kinds of access.
-func (h thief) opens(t *testing.T, want ...string) {
+func (h thief) checkAccess(t *testing.T, want ...string) {
 	t.Helper()
 	for door, command := range h.doors {
 		if r := h.o.try(t, "m1", command); (r.ExitCode == 0) != slices.Contains(want, door) {
@@ -86,7 +86,7 @@ func (h thief) asFrontProxy(t *testing.T) int {
 }
 
 // checkKeysDeleted checks that no control plane node still stores a stolen key.
-func (h thief) destroyed(t *testing.T, planes ...string) {
+func (h thief) checkKeysDeleted(t *testing.T, planes ...string) {
 	t.Helper()
 	keys := h.o.on(t, "m1", "cd /root/stolen; sed -sn 2p pki/{ca,etcd/ca,front-proxy-ca,sa}.key; "+
 		"awk '/secret:/ {print $2}' encryption.yaml")

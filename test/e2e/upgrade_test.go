@@ -27,7 +27,7 @@ func patches(t testing.TB) (older, newer string) {
 }
 
 // setVersion changes kubernetesVersion in the cluster file.
-func (o operator) wants(t testing.TB, from, to string) {
+func (o operator) setVersion(t testing.TB, from, to string) {
 	t.Helper()
 	file := filepath.Join(o.dir, "cluster.yaml")
 	content, err := os.ReadFile(file)
@@ -42,12 +42,12 @@ func (o operator) wants(t testing.TB, from, to string) {
 }
 
 // changePatch moves a cluster to another patch version, and checks that its Pods keep running.
-func (o operator) upgraded(t *testing.T, from, to string) {
+func (o operator) changePatch(t *testing.T, from, to string) {
 	t.Helper()
 	pods := func() string {
 		return o.kube(t, "get pods -n default -o custom-columns=:.metadata.name,:.metadata.uid")
 	}
-	o.wants(t, from, to)
+	o.setVersion(t, from, to)
 	before := pods()
 	o.must(t, "apply", "--yes")
 	if got := o.kube(t, "get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'"); strings.Trim(got,
@@ -78,7 +78,7 @@ func TestUpgrade(t *testing.T) {
 		if said := o.must(t, "plan", "--to", to); !strings.Contains(said, from+" will be changed to "+to) {
 			t.Errorf("plan --to %s says:\n%s", to, said)
 		}
-		o.upgraded(t, from, to)
+		o.changePatch(t, from, to)
 		l.unnoticed(t, "to "+to)
 	}
 	const members = "get pods -n kube-system -l component=etcd -o jsonpath={.items[*].spec.containers[0].image}"
@@ -120,12 +120,12 @@ func TestUpgradeKilled(t *testing.T) {
 		o.upgradedTo(t, version)
 	}
 
-	o.wants(t, older, newer)
+	o.setVersion(t, older, newer)
 	o.applyWithKills(t, seeded(t), 130)
 	of(newer)
 	t.Logf("to %s, killed over and over: API: %s", newer, writer.end())
 
-	o.wants(t, newer, older)
+	o.setVersion(t, newer, older)
 	writer.begin()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	if _, more := s.until(func(v event.Event) bool {

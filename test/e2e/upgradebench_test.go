@@ -25,7 +25,7 @@ func BenchmarkUpgrade(b *testing.B) {
 		f.machines(b, "reset", "--all")
 		o.must(b, "apply", "--yes", "--kubernetes", older)
 		o.answers(b)
-		before.learn(b)
+		before.copySettings(b)
 		start := time.Now()
 		o.must(b, "apply", "--yes", "--kubernetes", newer)
 		o.upgradedTo(b, newer)
@@ -87,7 +87,7 @@ func BenchmarkMinorUpgrade(b *testing.B) {
 // upgradeMinor upgrades a cluster from the previous minor version, one node at a time.
 func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 	b.Helper()
-	k.carry(b)
+	k.distribute(b)
 	k.do(b, "m1", kubectl+"-n kube-system get configmap kubeadm-config -o yaml | "+
 		`sed -E 's/imageTag: 3\.[0-9.-]+/imageTag: `+k.etcd+`/; s/imageTag: v[0-9.]+/imageTag: `+k.coredns+`/' | `+
 		kubectl+"replace -f -")
@@ -105,7 +105,7 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 }
 
 // distribute copies binaries and images to all machines in parallel.
-func (k *kubeadmScript) carry(b *testing.B) {
+func (k *kubeadmScript) distribute(b *testing.B) {
 	b.Helper()
 	k.begun, k.marks = time.Now(), nil
 	var all errgroup.Group
@@ -127,7 +127,7 @@ func (k *kubeadmScript) carry(b *testing.B) {
 // upgrade upgrades a cluster from an older patch.
 func (k *kubeadmScript) upgrade(b *testing.B) {
 	b.Helper()
-	k.carry(b)
+	k.distribute(b)
 	var all errgroup.Group
 	const restart = " --ignore-preflight-errors=all 2>&1 && systemctl restart kubelet"
 	k.do(b, "m1", "kubeadm upgrade apply "+k.version+" --yes"+restart)

@@ -21,14 +21,14 @@ controlPlane: {standalone: true}
 addons: {metricsServer: {disabled: true}}
 timeSync: {servers: [`+vm.gateway+`]}
 `))
-	o.appliesSlowly(t)
+	o.applyWithVM(t)
 	vm.must(t, "crio-import docker-archive:/work-in/testserver.tar "+testImage)
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+strings.Replace(confinedWorkload,
 		"{requests: {memory: 512Mi}}", "{limits: {memory: 512Mi, cpu: 1}}", 1)+"END")
-	vm.servesWeb(t)
+	vm.waitForWeb(t)
 	mentions(t, o.kube(t, "logs web"), "listening on port 8080")
 	mentions(t, o.kube(t, "get node vm -o wide"), "cri-o://")
-	vm.has(t, []fact{
+	vm.checkFacts(t, []fact{
 		{"AppArmor", "cat " + webProcess + "/attr/current", "crio-default (enforce)"},
 		{"limits", "cat .$(cut -d: -f3 " + webProcess + "/cgroup)/{memory,cpu}.max", "536870912 100000 100000"},
 		{"OOM scores", "cat {" + webProcess + ",/proc/$(pgrep -xo crio)}/oom_score_adj", "-997 -999"},

@@ -52,19 +52,19 @@ kubelet:
 	if off := vm.clockError(t); off < time.Minute {
 		t.Errorf("the clock was set back but is off by only %s", off)
 	}
-	o.appliesSlowly(t)
+	o.applyWithVM(t)
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
-	t.Run("after apply", vm.isNode)
+	t.Run("after apply", vm.checkNode)
 
 	boot := vm.must(t, "cat /proc/sys/kernel/random/boot_id; systemd-run --quiet --on-active=1 systemctl reboot")
 	vm.await(t, "another boot", "! grep "+boot+" /proc/sys/kernel/random/boot_id")
-	t.Run("after a reboot", vm.isNode)
+	t.Run("after a reboot", vm.checkNode)
 	o.planEmpty(t)
 }
 
 // applyWithVM applies a cluster that includes a virtual machine, and retries once if a rollout times out.
-func (o operator) appliesSlowly(t *testing.T) {
+func (o operator) applyWithVM(t *testing.T) {
 	t.Helper()
 	rolloutTimedOut := regexp.MustCompile(`still unhealthy after \S+: rollout`)
 	if r := o.run(t, "apply", "--yes"); rolloutTimedOut.MatchString(r.lastError()) {
@@ -95,7 +95,7 @@ spec: {type: NodePort, clusterIP: 10.96.0.80, selector: {app: web}, ports: [{por
 const webProcess = "/proc/$(pgrep -xo testserver)"
 
 // waitForWeb waits until confinedWorkload responds.
-func (vm virtualMachine) servesWeb(t *testing.T) {
+func (vm virtualMachine) waitForWeb(t *testing.T) {
 	t.Helper()
 	vm.o.eventually(t, "a Pod to reach a Service by its name",
 		kubectl+"exec web -- /testserver connect web:8080 && echo reached", "reached")
@@ -106,7 +106,7 @@ func (vm virtualMachine) servesWeb(t *testing.T) {
 // fact is the expected output, with whitespace collapsed, of a command that runs in /sys/fs/cgroup.
 type fact struct{ what, command, want string }
 
-func (vm virtualMachine) has(t *testing.T, facts []fact) {
+func (vm virtualMachine) checkFacts(t *testing.T, facts []fact) {
 	t.Helper()
 	for _, c := range facts {
 		r := vm.run(t, "cd /sys/fs/cgroup; "+c.command)
@@ -119,13 +119,13 @@ func (vm virtualMachine) has(t *testing.T, facts []fact) {
 }
 
 // checkNode compares the node's kernel state with the cluster file.
-func (vm virtualMachine) isNode(t *testing.T) {
-	vm.servesWeb(t)
+func (vm virtualMachine) checkNode(t *testing.T) {
+	vm.waitForWeb(t)
 	memory, err := strconv.Atoi(vm.must(t, "awk '/^MemTotal/ {print $2}' /proc/meminfo")) // KiB
 	if err != nil {
 		t.Fatal(err)
 	}
-	vm.has(t, []fact{
+	vm.checkFacts(t, []fact{
 		{"swap", "swapon --show=NAME --noheadings", "/swap"},
 		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + webProcess + "/cgroup)/memory.swap.max) >> 20))",
 			fmt.Sprint(256 * (512 << 10) / memory)},

@@ -25,7 +25,7 @@ func oldClient() error {
 		return err
 	}
 	repeat("old-client", time.Second/2, func() error {
-		return c.ask(http.MethodGet, inDefault+"serviceaccounts/default", "")
+		return c.request(http.MethodGet, inDefault+"serviceaccounts/default", "")
 	})
 	return nil
 }
@@ -46,7 +46,7 @@ func asker(pod string) {
 				if err != nil {
 					return err
 				}
-				return c.ask(r.method, r.path, r.body)
+				return c.request(r.method, r.path, r.body)
 			})
 		})
 	}
@@ -87,7 +87,7 @@ func newAPIClient(server, token string, roots *x509.CertPool) apiClient {
 }
 
 // request sends a request, and retries once after the errors that an API server restart causes.
-func (c apiClient) ask(method, path, body string) error {
+func (c apiClient) request(method, path, body string) error {
 	status, err := c.once(method, path, body)
 	if status == http.StatusTooManyRequests || errors.Is(err, syscall.ECONNREFUSED) ||
 		errors.Is(err, syscall.ECONNRESET) {

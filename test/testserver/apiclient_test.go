@@ -35,7 +35,7 @@ func TestRetries(t *testing.T) {
 		if c.trusted {
 			roots.AddCert(server.Certificate())
 		}
-		err := newAPIClient(server.URL, "token", roots).ask(http.MethodGet, "/", "")
+		err := newAPIClient(server.URL, "token", roots).request(http.MethodGet, "/", "")
 		server.Close()
 		if (err == nil) != c.ok || connections.Load() != c.connections {
 			t.Errorf("%+v: %v after %d connections", c, err, connections.Load())

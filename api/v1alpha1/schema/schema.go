@@ -111,7 +111,7 @@ func (n *Node) Default() any {
 // values as decoded JSON.
 func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	g := generator{structs: map[string]*ast.TypeSpec{}, docs: map[string]string{}, consts: map[string]string{},
-		typed: map[string]string{}, texts: map[string][]string{},
+		typed: map[string]string{}, stringTypes: map[string][]string{},
 		values: map[string][]ast.Expr{}, ranges: map[string][]ast.Expr{}, defs: map[string]*Node{}}
 	if err := g.read(dir); err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	top := g.defs[root]
 	delete(g.defs, root)
 	top.Defs = g.defs
-	if err := errors.Join(g.limit(top), g.bound(top), preset(top, top, defaults)); err != nil {
+	if err := errors.Join(g.addEnums(top), g.addBounds(top), addDefaults(top, top, defaults)); err != nil {
 		return nil, err
 	}
 	top.Schema, top.Title, top.Defs = "https://json-schema.org/draft/2020-12/schema", "Kubewright cluster file",
@@ -132,14 +132,14 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 }
 
 type generator struct {
-	structs map[string]*ast.TypeSpec
-	docs    map[string]string     // doc comments by type name
-	consts  map[string]string     // untyped constants by name; numbers in source form
-	typed   map[string]string     // typed constants by name
-	texts   map[string][]string   // constant values of each string type
-	values  map[string][]ast.Expr // allowed values by field path, from validation code
-	ranges  map[string][]ast.Expr // minimum and maximum by field path, from validation code
-	defs    map[string]*Node
+	structs     map[string]*ast.TypeSpec
+	docs        map[string]string     // doc comments by type name
+	consts      map[string]string     // untyped constants by name; numbers in source form
+	typed       map[string]string     // typed constants by name
+	stringTypes map[string][]string   // constant values of each string type
+	values      map[string][]ast.Expr // allowed values by field path, from validation code
+	ranges      map[string][]ast.Expr // minimum and maximum by field path, from validation code
+	defs        map[string]*Node
 }
 
 // read collects the types, constants and validation rules of the package in dir.
@@ -160,29 +160,29 @@ func (g generator) read(dir string) error {
 		for _, d := range f.Decls {
 			switch d := d.(type) {
 			case *ast.GenDecl:
-				g.declared(d)
+				g.collectDeclarations(d)
 			case *ast.FuncDecl:
-				local := localTexts(d)
-				ast.Inspect(d, func(n ast.Node) bool { return g.checked(n, local) })
+				local := localStrings(d)
+				ast.Inspect(d, func(n ast.Node) bool { return g.collectRules(n, local) })
 			}
 		}
 	}
 	return nil
 }
 
-func (g generator) declared(d *ast.GenDecl) {
+func (g generator) collectDeclarations(d *ast.GenDecl) {
 	for _, s := range d.Specs {
 		switch s := s.(type) {
 		case *ast.TypeSpec:
 			switch t := s.Type.(type) {
 			case *ast.StructType:
 				g.structs[s.Name.Name] = s
-				g.docs[s.Name.Name] = text(d.Doc)
+				g.docs[s.Name.Name] = commentText(d.Doc)
 			case *ast.Ident:
-				if t.Name == "string" && g.texts[s.Name.Name] == nil {
-					g.texts[s.Name.Name] = []string{}
+				if t.Name == "string" && g.stringTypes[s.Name.Name] == nil {
+					g.stringTypes[s.Name.Name] = []string{}
 				}
-				g.docs[s.Name.Name] = text(d.Doc)
+				g.docs[s.Name.Name] = commentText(d.Doc)
 			}
 		case *ast.ValueSpec:
 			for i, v := range s.Values {
@@ -198,7 +198,7 @@ func (g generator) declared(d *ast.GenDecl) {
 					continue
 				}
 				if t, typed := s.Type.(*ast.Ident); typed {
-					g.texts[t.Name] = append(g.texts[t.Name], value)
+					g.stringTypes[t.Name] = append(g.stringTypes[t.Name], value)
 					g.typed[s.Names[i].Name] = value
 				} else {
 					g.consts[s.Names[i].Name] = value
@@ -209,7 +209,7 @@ func (g generator) declared(d *ast.GenDecl) {
 }
 
 // localStrings returns the string constants declared in a function, such as const field = "hostPreparation".
-func localTexts(f *ast.FuncDecl) map[string]string {
+func localStrings(f *ast.FuncDecl) map[string]string {
 	texts := map[string]string{}
 	ast.Inspect(f, func(n ast.Node) bool {
 		if s, ok := n.(*ast.ValueSpec); ok {
@@ -230,7 +230,7 @@ func localTexts(f *ast.FuncDecl) map[string]string {
 //	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 //
 // It skips fields of types that are used in several places, because their paths are not constant.
-func (g generator) checked(n ast.Node, local map[string]string) bool {
+func (g generator) collectRules(n ast.Node, local map[string]string) bool {
 	call, ok := n.(*ast.CallExpr)
 	if !ok || len(call.Args) < 4 {
 		return true
@@ -277,7 +277,7 @@ func (n *Node) field(path string) *Node {
 }
 
 // addEnums adds the allowed values from validation to string fields.
-func (g generator) limit(top *Node) error {
+func (g generator) addEnums(top *Node) error {
 	var wrong []error
 	for path, values := range g.values {
 		n := top.field(path)
@@ -305,7 +305,7 @@ func (g generator) limit(top *Node) error {
 }
 
 // addBounds adds the minimum and maximum from validation to integer fields.
-func (g generator) bound(top *Node) error {
+func (g generator) addBounds(top *Node) error {
 	var wrong []error
 	for path, of := range g.ranges {
 		n := top.field(path)
@@ -345,13 +345,13 @@ func (g generator) number(e ast.Expr) (int, error) {
 }
 
 // addDefaults recursively stores the defaults of the fields under part as examples.
-func preset(top, part *Node, defaults map[string]any) error {
+func addDefaults(top, part *Node, defaults map[string]any) error {
 	var wrong []error
 	for name, n := range top.Follow(part).Properties {
 		switch value := defaults[name].(type) {
 		case nil:
 		case map[string]any:
-			wrong = append(wrong, preset(top, n, value))
+			wrong = append(wrong, addDefaults(top, n, value))
 		default:
 			if value == "" { // a required field, which has no default
 				continue
@@ -391,7 +391,7 @@ func (g generator) define(name string) error {
 			wrong = append(wrong, fmt.Errorf("%s: a field has no JSON name", name))
 			continue
 		}
-		field, err := g.of(f.Type)
+		field, err := g.schemaFor(f.Type)
 		if err != nil {
 			wrong = append(wrong, fmt.Errorf("%s.%s: %w", name, key, err))
 			continue
@@ -400,7 +400,7 @@ func (g generator) define(name string) error {
 		if value, ok := g.consts[f.Names[0].Name]; ok && field.Type == "string" && field.Enum == nil {
 			field.Const = value
 		}
-		field.Description = lowerFirst(text(f.Doc), f.Names[0].Name, key)
+		field.Description = lowerFirst(commentText(f.Doc), f.Names[0].Name, key)
 		if field.Description == "" {
 			wrong = append(wrong, fmt.Errorf("%s.%s: missing doc comment", name, key))
 		}
@@ -416,22 +416,22 @@ func (g generator) define(name string) error {
 }
 
 // schemaFor returns the schema for a Go type.
-func (g generator) of(t ast.Expr) (*Node, error) {
+func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 	switch t := t.(type) {
 	case *ast.StarExpr:
-		n, err := g.of(t.X)
+		n, err := g.schemaFor(t.X)
 		if n != nil {
 			n.Examples = nil // a pointer's default is not the zero value
 		}
 		return n, err
 	case *ast.ArrayType:
-		items, err := g.of(t.Elt)
+		items, err := g.schemaFor(t.Elt)
 		return &Node{Type: "array", Items: items}, err
 	case *ast.MapType:
 		if value, ok := t.Value.(*ast.Ident); ok && value.Name == "any" {
 			return &Node{Type: "object", Additional: true}, nil
 		}
-		values, err := g.of(t.Value)
+		values, err := g.schemaFor(t.Value)
 		return &Node{Type: "object", Additional: values}, err
 	case *ast.Ident:
 		switch t.Name {
@@ -442,7 +442,7 @@ func (g generator) of(t ast.Expr) (*Node, error) {
 		case "int":
 			return &Node{Type: "integer"}, nil
 		}
-		if values, ok := g.texts[t.Name]; ok {
+		if values, ok := g.stringTypes[t.Name]; ok {
 			return &Node{Type: "string", Description: g.docs[t.Name], Enum: values}, nil
 		}
 		return &Node{Ref: defs + t.Name}, g.define(t.Name)
@@ -451,7 +451,7 @@ func (g generator) of(t ast.Expr) (*Node, error) {
 }
 
 // commentText joins the lines of a comment into one paragraph.
-func text(c *ast.CommentGroup) string { return strings.Join(strings.Fields(c.Text()), " ") }
+func commentText(c *ast.CommentGroup) string { return strings.Join(strings.Fields(c.Text()), " ") }
 
 // lowerFirst replaces the Go field name at the start of a doc comment with the field's name in the cluster file.
 func lowerFirst(doc, name, key string) string {

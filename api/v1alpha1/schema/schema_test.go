@@ -68,12 +68,12 @@ func defaults(t *testing.T) map[string]any {
 		}
 		all = append(all, without(values, said))
 	}
-	return agreed(all).(map[string]any)
+	return commonValue(all).(map[string]any)
 }
 
 // without deletes the fields that the file sets from values, and returns values.
-func without(values, said map[string]any) map[string]any {
-	for name, v := range said {
+func without(values, inFile map[string]any) map[string]any {
+	for name, v := range inFile {
 		of, nested := v.(map[string]any)
 		if inner, also := values[name].(map[string]any); nested && also {
 			without(inner, of)
@@ -86,7 +86,7 @@ func without(values, said map[string]any) map[string]any {
 
 // commonValue returns the value that all values share, or nil if they differ. Objects are compared field by field,
 // ignoring objects that lack the field.
-func agreed(values []any) any {
+func commonValue(values []any) any {
 	if _, objects := values[0].(map[string]any); !objects {
 		if slices.ContainsFunc(values, func(v any) bool { return !reflect.DeepEqual(v, values[0]) }) {
 			return nil
@@ -100,7 +100,7 @@ func agreed(values []any) any {
 		}
 	}
 	for name, of := range fields {
-		object[name] = agreed(of)
+		object[name] = commonValue(of)
 	}
 	return object
 }

@@ -27,7 +27,7 @@ type Assembly struct {
 	Close func()
 
 	b *builder
-	w *wanted
+	w *bundleSpec
 }
 
 // NewAssembly loads the bundle's definition from distro/ and locks the store for adding blobs.
@@ -45,7 +45,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	if err != nil {
 		return nil, err
 	}
-	releases, err := releasesOf(distro)
+	releases, err := readReleases(distro)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
 	})
-	a.b = &builder{store: store, distro: distro, say: func(Progress) {},
+	a.b = &builder{store: store, distro: distro, report: func(Progress) {},
 		tools: toolchain{goos: w.platform.OS, goarch: w.platform.Architecture, version: "upstream's releases"}}
 	release, err := store.Add(ctx)
 	if err != nil {
@@ -154,20 +154,20 @@ func (c Component) Commands(program string) []string {
 }
 
 // QueriedBinaries returns the names of the component's binaries whose settings a bundle records.
-func (c Component) Asked() []string { return asked[c.name] }
+func (c Component) QueriedBinaries() []string { return queriedBinaries[c.name] }
 
 // QuerySettings runs one of the component's binaries, verifies its version, and adds the settings from its --help
 // output to s.
-func (c Component) Ask(ctx context.Context, file string, s *bundle.Settings) error {
-	said, err := answerOf(ctx, file, "--version", filepath.Dir(file))
+func (c Component) QuerySettings(ctx context.Context, file string, s *bundle.Settings) error {
+	output, err := runWithFlag(ctx, file, "--version", filepath.Dir(file))
 	if err != nil {
 		return err
 	}
-	if words := strings.Fields(said); !slices.Contains(words, c.version.Version) &&
+	if words := strings.Fields(output); !slices.Contains(words, c.version.Version) &&
 		!slices.Contains(words, c.expand("${number}")) {
-		return fmt.Errorf("%s --version printed %.100q, expected %s", filepath.Base(file), said, c.version.Version)
+		return fmt.Errorf("%s --version printed %.100q, expected %s", filepath.Base(file), output, c.version.Version)
 	}
-	help, err := answerOf(ctx, file, "--help", filepath.Dir(file))
+	help, err := runWithFlag(ctx, file, "--help", filepath.Dir(file))
 	if err != nil {
 		return err
 	}

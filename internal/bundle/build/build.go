@@ -56,7 +56,7 @@ type builder struct {
 	store  *bundle.Store
 	distro string
 	tools  toolchain
-	say    func(Progress)
+	report func(Progress)
 	total  int
 	built  []Built
 }
@@ -73,9 +73,9 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{store: store, distro: w.distro, say: o.Progress, total: len(w.components) + len(w.distributions)}
-	if b.say == nil {
-		b.say = func(Progress) {}
+	b := &builder{store: store, distro: w.distro, report: o.Progress, total: len(w.components) + len(w.distributions)}
+	if b.report == nil {
+		b.report = func(Progress) {}
 	}
 	made, err := b.run(ctx, w, o.UpdatePackages)
 	if ctx.Err() != nil {
@@ -83,13 +83,13 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 			ctx.Err())
 	}
 	if err != nil {
-		return nil, b.explainRoom(err)
+		return nil, b.explainDiskFull(err)
 	}
 	return &Result{Bundle: made, Built: b.built}, nil
 }
 
 // bundleSpec is the complete definition of a bundle, as loaded from distro/.
-type wanted struct {
+type bundleSpec struct {
 	distro        string
 	release       Release  // including the selected optional components
 	optional      []string // names of the selected optional components
@@ -99,12 +99,12 @@ type wanted struct {
 }
 
 // load reads the definition of a bundle and checks that it is consistent.
-func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*wanted, error) {
-	releases, err := releasesOf(distro)
+func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*bundleSpec, error) {
+	releases, err := readReleases(distro)
 	if err != nil {
 		return nil, err
 	}
-	w := &wanted{distro: distro}
+	w := &bundleSpec{distro: distro}
 	if w.release, err = choose(releases, o.Kubernetes, o.Platform); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*
 	return w, nil
 }
 
-func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bundle, error) {
+func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*bundle.Bundle, error) {
 	var err error
 	if b.tools, err = newToolchain(ctx, w.platform.String(), b.distro); err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 }
 
 // distributions collects distribution packages and returns them as bundle parts for hosts and as layers for images.
-func (b *builder) distributions(ctx context.Context, w *wanted, update bool) ([]v1.Descriptor, map[string]osLayer,
+func (b *builder) distributions(ctx context.Context, w *bundleSpec, update bool) ([]v1.Descriptor, map[string]osLayer,
 	error) {
 	layers := map[string]osLayer{}
 	var parts []v1.Descriptor
@@ -229,7 +229,7 @@ func (b *builder) distributions(ctx context.Context, w *wanted, update bool) ([]
 	return parts, layers, nil
 }
 
-func (b *builder) publish(ctx context.Context, w *wanted, parts []v1.Descriptor) (*bundle.Bundle, error) {
+func (b *builder) publish(ctx context.Context, w *bundleSpec, parts []v1.Descriptor) (*bundle.Bundle, error) {
 	digest, size, err := putIndex(b.store, w, b.tools.version, parts)
 	if err != nil {
 		return nil, err
@@ -242,7 +242,7 @@ func (b *builder) publish(ctx context.Context, w *wanted, parts []v1.Descriptor)
 }
 
 // checkRequirements verifies that the tools and libraries are installed for everything that is not cached yet.
-func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool) error {
+func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update bool) error {
 	var missing []Component
 	var tools []tool
 	for _, c := range w.components {
@@ -250,9 +250,9 @@ func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool)
 		if err != nil {
 			return err
 		}
-		if there, err := recall(b.store, c.name, key, &record{}); err != nil {
+		if cached, err := loadRecord(b.store, c.name, key, &record{}); err != nil {
 			return err
-		} else if !there {
+		} else if !cached {
 			missing = append(missing, c)
 		}
 	}
@@ -261,9 +261,9 @@ func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool)
 		if err != nil {
 			return err
 		}
-		if there, err := recall(b.store, d.name, key, &collection{}); err != nil {
+		if cached, err := loadRecord(b.store, d.name, key, &collection{}); err != nil {
 			return err
-		} else if !there || update {
+		} else if !cached || update {
 			tools = append(tools, d.collector().tools()...)
 		}
 	}
@@ -279,22 +279,22 @@ func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool)
 
 // once loads the build record for name and key into n. If there is none, or again is true, it calls do and saves the
 // record. If several processes need the same result at once, one builds it and the others wait.
-func (b *builder) once(ctx context.Context, name, key string, again bool, n note,
+func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry,
 	do func(dir string, say func(string)) error) error {
 	p := Progress{Component: name, Number: len(b.built) + 1, Total: b.total}
 	start := time.Now()
 	done := func(unchanged bool) {
 		p.Step, p.Elapsed, p.Done, p.Unchanged = "", time.Since(start), true, unchanged
 		b.built = append(b.built, Built{name, p.Elapsed, unchanged})
-		b.say(p)
+		b.report(p)
 	}
 	say := func(step string) {
 		p.Step, p.Elapsed = step, time.Since(start)
-		b.say(p)
+		b.report(p)
 	}
-	if there, err := recall(b.store, name, key, n); err != nil {
+	if cached, err := loadRecord(b.store, name, key, n); err != nil {
 		return err
-	} else if there && !again {
+	} else if cached && !again {
 		done(true)
 		return nil
 	}
@@ -303,7 +303,7 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n note
 	if err == nil && !held {
 		say("waiting for another command that is building it")
 		held, err = lock.TryLockContext(ctx, 100*time.Millisecond)
-		if info, err := os.Stat(filepath.Join(b.store.Builds(), noteName(name, key))); err == nil &&
+		if info, err := os.Stat(filepath.Join(b.store.Builds(), recordFileName(name, key))); err == nil &&
 			info.ModTime().After(start) {
 			again = false // the other process has just built it
 		}
@@ -312,9 +312,9 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n note
 		return fmt.Errorf("locking: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
-	if there, err := recall(b.store, name, key, n); err != nil {
+	if cached, err := loadRecord(b.store, name, key, n); err != nil {
 		return err
-	} else if there && !again {
+	} else if cached && !again {
 		done(true)
 		return nil
 	}
@@ -325,7 +325,7 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n note
 	if err := errors.Join(do(dir, say), os.RemoveAll(dir)); err != nil {
 		return err
 	}
-	if err := remember(b.store, name, key, n); err != nil {
+	if err := saveRecord(b.store, name, key, n); err != nil {
 		return err
 	}
 	done(false)
@@ -340,7 +340,7 @@ func (b *builder) key(c Component) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if there, err := recall(b.store, c.name, earlier, &record{}); there || err != nil {
+	if there, err := loadRecord(b.store, c.name, earlier, &record{}); there || err != nil {
 		return earlier, err
 	}
 	return c.key(b.tools, "go")

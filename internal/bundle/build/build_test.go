@@ -69,7 +69,7 @@ func (u *upstream) publish(mod, version string, files map[string]string) {
 }
 
 // versionProgram returns the source of a program that prints the given version.
-func say(version string) string {
+func versionProgram(version string) string {
 	return "package main\n\nimport (\n\t\"os\"\n)\n\nvar Commit string\n\n" +
 		"func main() { os.Stdout.WriteString(os.Args[0] + \" " + version + " \" + Commit + \"\\n\") }\n"
 }
@@ -110,8 +110,8 @@ func (u *upstream) distro(dir, version string) {
 }
 
 func (u *upstream) thing(version string) {
-	u.publish("example.com/thing", version, map[string]string{"one/main.go": say(version),
-		"first/main.go": say(version), "second/main.go": say(version)})
+	u.publish("example.com/thing", version, map[string]string{"one/main.go": versionProgram(version),
+		"first/main.go": versionProgram(version), "second/main.go": versionProgram(version)})
 }
 
 func platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
@@ -132,11 +132,11 @@ func build(t *testing.T, dir, distro string) (built []string, digest string) {
 			built = append(built, b.Name)
 		}
 	}
-	verifies(t, dir)
+	checkStore(t, dir)
 	return built, r.Bundle.Digest
 }
 
-func verifies(t *testing.T, dir string) {
+func checkStore(t *testing.T, dir string) {
 	t.Helper()
 	s, err := bundle.Open(dir)
 	if err != nil {
@@ -316,8 +316,8 @@ func TestBuildOlder(t *testing.T) {
 			t.Fatal(err)
 		}
 		builds := filepath.Join(store, "builds")
-		if err := os.Rename(filepath.Join(builds, noteName(c.name, now)),
-			filepath.Join(builds, noteName(c.name, then))); err != nil {
+		if err := os.Rename(filepath.Join(builds, recordFileName(c.name, now)),
+			filepath.Join(builds, recordFileName(c.name, then))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -335,8 +335,8 @@ func read(t *testing.T, file string) string {
 
 func TestBuildRefusesAFalseVersion(t *testing.T) {
 	u := newUpstream(t)
-	u.publish("example.com/thing", "v1.0.0", map[string]string{"one/main.go": say("v0.9.9"),
-		"first/main.go": say("v1.0.0"), "second/main.go": say("v1.0.0")})
+	u.publish("example.com/thing", "v1.0.0", map[string]string{"one/main.go": versionProgram("v0.9.9"),
+		"first/main.go": versionProgram("v1.0.0"), "second/main.go": versionProgram("v1.0.0")})
 	u.distro(u.work, "v1.0.0")
 	_, err := Build(t.Context(), testStore(t), Options{Distro: u.work, Platform: platform()})
 	if err == nil || !strings.Contains(err.Error(), "one was built as v1.0.0, but") ||
@@ -382,7 +382,7 @@ func TestBuildInterrupted(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("an interrupted build: %v", err)
 	}
-	verifies(t, store)
+	checkStore(t, store)
 	if built, _ := build(t, store, u.work); !slices.Equal(built, []string{"one"}) {
 		t.Errorf("the next build built %q", built)
 	}
@@ -424,7 +424,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 	if len(digests) != 1 || built["one"] != 1 || built["many"] != 1 {
 		t.Errorf("build counts are %v and digests are %v", built, digests)
 	}
-	verifies(t, store)
+	checkStore(t, store)
 }
 
 func TestCheckRequirements(t *testing.T) {

@@ -119,12 +119,12 @@ var placeName = regexp.MustCompile(`^[a-zA-Z0-9._-]+(/[a-zA-Z0-9._-]+)*$`)
 
 func (c Component) check() error {
 	var wrong []error
-	say := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
+	addError := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
 	if c.Module == "" || c.Licence == "" || len(c.Programs) == 0 {
-		say("expected module, licence and programs")
+		addError("expected module, licence and programs")
 	}
 	if c.Declared == nil && (!strings.HasPrefix(c.version.Version, "v") || c.version.ModuleVersion != "") {
-		say("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
+		addError("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
 	}
 	names := map[string]bool{}
 	for _, p := range c.Programs {
@@ -135,37 +135,37 @@ func (c Component) check() error {
 			}
 		}
 		if kinds != 1 {
-			say("program %s: expected exactly one of package, commands and c", p.Name)
+			addError("program %s: expected exactly one of package, commands and c", p.Name)
 		}
 		if !placeName.MatchString(p.Path) || slices.Contains(strings.Split(p.Path, "/"), "..") {
-			say("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
+			addError("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
 				p.Name, p.Path)
 		}
 		if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
-			say("program %s: unknown capability %q", p.Name, p.Capability)
+			addError("program %s: unknown capability %q", p.Name, p.Capability)
 		}
 		if p.Name == "" || names[p.Name] {
-			say("program %q: expected a unique, non-empty name", p.Name)
+			addError("program %q: expected a unique, non-empty name", p.Name)
 		}
 		names[p.Name] = true
 	}
 	for _, i := range c.Images {
 		if i.Name == "" || i.Tag == "" {
-			say("image %q: expected name and tag", i.Name)
+			addError("image %q: expected name and tag", i.Name)
 		}
 		for _, p := range i.Programs {
 			if !names[p] {
-				say("image %s: unknown program %s", i.Name, p)
+				addError("image %s: unknown program %s", i.Name, p)
 			}
 		}
 		for _, f := range i.Files {
 			if err := f.check(); err != nil {
-				say("image %s: file %q: %w", i.Name, f.Path, err)
+				addError("image %s: file %q: %w", i.Name, f.Path, err)
 			}
 		}
 		for link, to := range i.Links {
 			if !placeName.MatchString(link) || !slices.Contains(i.Programs, to) {
-				say("image %s: link %s: expected a path relative to the root directory that points to one of the image's programs",
+				addError("image %s: link %s: expected a path relative to the root directory that points to one of the image's programs",
 					i.Name, link)
 			}
 		}

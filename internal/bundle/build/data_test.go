@@ -223,7 +223,7 @@ func TestAddMade(t *testing.T) {
 		"usr/share/ca-certificates/b.crt": {content: []byte("B\n\n")},
 		"usr/share/ca-certificates/a.crt": {content: []byte("A")},
 	}
-	addMade(entries, []string{"usr/share/ca-certificates/b.crt", "usr/share/ca-certificates/a.crt"})
+	addGeneratedFiles(entries, []string{"usr/share/ca-certificates/b.crt", "usr/share/ca-certificates/a.crt"})
 	if got := string(entries["etc/ssl/certs/ca-certificates.crt"].content); got != "A\nB\n" {
 		t.Errorf("CAs: %q", got)
 	}
@@ -240,7 +240,7 @@ func TestVersionWithoutAnImport(t *testing.T) {
 	u.thing("v1.0.0")
 	u.distro(distro, "v1.0.0")
 	write(t, filepath.Join(distro, "one", "main.go"),
-		strings.Replace(say("v1.0.0"), "import (", "import (\n\t_ \"example.com/thing/later\"", 1))
+		strings.Replace(versionProgram("v1.0.0"), "import (", "import (\n\t_ \"example.com/thing/later\"", 1))
 	recipe, release := filepath.Join(distro, "one", "component.yaml"), filepath.Join(distro, "v1.2.yaml")
 	write(t, recipe, strings.Replace(read(t, recipe), "package: example.com/thing/one", "package: .", 1))
 	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {

@@ -39,7 +39,7 @@ func (d debian) tools() []tool {
 func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, dir string,
 	say func(string)) (collection, error) {
 	got := collection{Collected: time.Now().UTC().Truncate(time.Second), Layers: map[string]osLayer{}}
-	elsewhere := d.checkHere()
+	elsewhere := d.checkLocalRelease()
 	if elsewhere != nil && len(d.Hosts)+len(d.Layers) > 0 { // only host images may use another Debian release
 		return got, elsewhere
 	}
@@ -98,7 +98,7 @@ func (d debian) repository(ctx context.Context, store *bundle.Store, a apt,
 }
 
 // checkLocalRelease verifies that the workstation runs the distribution's Debian release.
-func (d debian) checkHere() error {
+func (d debian) checkLocalRelease() error {
 	b, err := os.ReadFile("/etc/os-release")
 	if err != nil {
 		return err

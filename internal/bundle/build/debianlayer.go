@@ -78,7 +78,7 @@ func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []str
 		packages = append(packages, p.name+" "+p.Version)
 		err = eachFile(ctx, f, func(h *tar.Header, content io.Reader) error {
 			name := merged(path.Clean(h.Name))
-			if name == "." || unread(name, h.Typeflag) {
+			if name == "." || excludedFromImage(name, h.Typeflag) {
 				return nil
 			}
 			switch h.Typeflag {
@@ -106,7 +106,7 @@ func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []str
 			return nil, nil, err
 		}
 	}
-	addMade(entries, caFiles)
+	addGeneratedFiles(entries, caFiles)
 	return entries, packages, nil
 }
 
@@ -124,7 +124,7 @@ func merged(name string) string {
 
 // excludedFromImage reports whether a file is left out of images: documentation other than copyright files,
 // translations, logs and caches.
-func unread(name string, kind byte) bool {
+func excludedFromImage(name string, kind byte) bool {
 	for _, dir := range []string{"usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale",
 		"usr/share/lintian", "usr/share/bug", "var/log", "var/cache"} {
 		if name == dir || strings.HasPrefix(name, dir+"/") {
@@ -135,7 +135,7 @@ func unread(name string, kind byte) bool {
 }
 
 // addGeneratedFiles adds the files that the packages' maintainer scripts would create on a host.
-func addMade(entries map[string]entry, caFiles []string) {
+func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 	for dir, to := range mergedDirs {
 		entries[dir] = entry{link: to}
 		entries[to] = entry{dir: true, mode: 0o755}

@@ -17,7 +17,7 @@ func (a apt) useRelease(ctx context.Context, release string) error {
 	if err != nil {
 		return err
 	}
-	sources := sourcesOf(string(targets), release)
+	sources := sourcesList(string(targets), release)
 	if sources == "" {
 		return fmt.Errorf("cannot download %s packages: none of this machine's apt sources is a Debian mirror. "+
 			"Build on Debian, then transfer the bundle with \"kubewright bundle export\" and \"import\"", release)
@@ -36,7 +36,7 @@ func (a apt) useRelease(ctx context.Context, release string) error {
 }
 
 // sourcesList returns a sources.list for release, derived from the "URI CODENAME" lines of another release.
-func sourcesOf(targets, release string) string {
+func sourcesList(targets, release string) string {
 	var lines []string
 	for target := range strings.Lines(targets) {
 		uri, codename, _ := strings.Cut(strings.TrimSpace(target), " ")

@@ -39,7 +39,7 @@ var fixes = []struct{ says, fix string }{
 }
 
 // explain appends the last output lines of a failed command to its error, and advice if the cause is recognized.
-func explain(err error, said []string) error {
+func explain(err error, output []string) error {
 	if errors.Is(err, exec.ErrNotFound) {
 		var missing *exec.Error
 		if errors.As(err, &missing) && missing.Name == "go" {
@@ -49,7 +49,7 @@ func explain(err error, said []string) error {
 		}
 		return fmt.Errorf("%w: install it, or add it to PATH", err)
 	}
-	text := strings.Join(said, "\n")
+	text := strings.Join(output, "\n")
 	if isNoSpace(text) {
 		return fmt.Errorf("%w: %w\n%s", err, syscall.ENOSPC, text)
 	}
@@ -67,8 +67,8 @@ func isNoSpace(text string) bool {
 }
 
 // explainDiskFull extends a "disk full" error with the free space in each directory that a build writes to.
-func (b *builder) explainRoom(err error) error {
-	return bundle.ExplainRoom(err, "A full build needs about 10 GB for caches and 1 GB for the store.",
+func (b *builder) explainDiskFull(err error) error {
+	return bundle.ExplainDiskFull(err, "A full build needs about 10 GB for caches and 1 GB for the store.",
 		bundle.Place{What: "the store", Dir: b.store.Dir(), Elsewhere: "--store"},
 		bundle.Place{What: "the Go build cache", Dir: b.tools.settings["GOCACHE"],
 			Elsewhere: "GOCACHE, or empty it with go clean -cache"},

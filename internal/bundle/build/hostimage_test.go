@@ -9,7 +9,7 @@ import (
 )
 
 // localFiles returns files from this machine as if they had been unpacked from packages.
-func ofThisComputer(t *testing.T, patterns ...string) map[string]entry {
+func localFiles(t *testing.T, patterns ...string) map[string]entry {
 	t.Helper()
 	all := map[string]entry{}
 	for _, pattern := range patterns {
@@ -27,7 +27,7 @@ func ofThisComputer(t *testing.T, patterns ...string) map[string]entry {
 }
 
 func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
-	all := ofThisComputer(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*", "/usr/lib/*/lib[cm].so.6")
+	all := localFiles(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*", "/usr/lib/*/lib[cm].so.6")
 	recipe := HostImageRecipe{Launched: []string{"usr/bin/cat"}}
 	chosen, err := recipe.choose(all)
 	if err != nil {
@@ -58,7 +58,7 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 			t.Errorf("the binary loaded a library from the host: %s", line)
 		}
 	}
-	_, err = recipe.choose(ofThisComputer(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*"))
+	_, err = recipe.choose(localFiles(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*"))
 	if err == nil || !strings.Contains(err.Error(), "libc.so.6") {
 		t.Errorf("without a library: %v", err)
 	}

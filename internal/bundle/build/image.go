@@ -273,7 +273,7 @@ func programLayer(store *bundle.Store, p Program, file string) (Layer, error) {
 }
 
 // putIndex stores the index of a bundle.
-func putIndex(store *bundle.Store, w *wanted, toolchain string, parts []v1.Descriptor) (v1.Hash, int64, error) {
+func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.Descriptor) (v1.Hash, int64, error) {
 	slices.SortFunc(parts, func(a, b v1.Descriptor) int {
 		return strings.Compare(a.Annotations[bundle.ComponentAnnotation]+a.Annotations[bundle.RefNameAnnotation],
 			b.Annotations[bundle.ComponentAnnotation]+b.Annotations[bundle.RefNameAnnotation])

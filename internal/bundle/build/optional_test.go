@@ -56,7 +56,7 @@ func TestOptional(t *testing.T) {
 	if run(Options{}, "many").Bundle.Digest != with.Digest {
 		t.Error("a repair changes the bundle")
 	}
-	verifies(t, store.Dir())
+	checkStore(t, store.Dir())
 	if run(Options{Without: []string{"many"}}).Bundle.Digest != plain {
 		t.Error("removing the optional component did not restore the original bundle")
 	}

@@ -16,7 +16,7 @@ func (c Component) withOwnSource(temp string) (Component, error) {
 	if err != nil || len(files) == 0 {
 		return c, err
 	}
-	if there, err := sources(c.dir); err != nil || len(there) > 0 {
+	if existing, err := sources(c.dir); err != nil || len(existing) > 0 {
 		return c, err
 	}
 	dir := filepath.Join(temp, c.name)

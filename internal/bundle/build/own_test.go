@@ -25,7 +25,7 @@ func TestBuildOwn(t *testing.T) {
 	write(t, filepath.Join(mine, "go.mod"), "module distro.example/mine\n\ngo 1.26\n")
 	write(t, filepath.Join(mine, "go.sum"), "")
 	for _, dir := range []string{".", "first", "second"} {
-		write(t, filepath.Join(mine, dir, "main.go"), say("v1.0.0"))
+		write(t, filepath.Join(mine, dir, "main.go"), versionProgram("v1.0.0"))
 	}
 	if built, _ := build(t, store, distro); !slices.Equal(built, []string{"mine"}) {
 		t.Errorf("the first build built %q", built)
@@ -52,7 +52,7 @@ func TestBuildOwn(t *testing.T) {
 	if built, _ := build(t, store, distro); len(built) > 0 {
 		t.Errorf("adding a test file caused %q to be rebuilt", built)
 	}
-	write(t, filepath.Join(mine, "second", "main.go"), strings.Replace(say("v1.0.0"), "Commit string",
+	write(t, filepath.Join(mine, "second", "main.go"), strings.Replace(versionProgram("v1.0.0"), "Commit string",
 		"Commit = \"new\"", 1))
 	if built, _ := build(t, store, distro); !slices.Equal(built, []string{"mine"}) {
 		t.Errorf("after a change in a subdirectory, %q were rebuilt", built)

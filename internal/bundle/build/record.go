@@ -20,7 +20,7 @@ import (
 
 // A cacheEntry is a build record in the store. It holds the outputs of a build under a key derived from all the inputs,
 // and is valid as long as its blobs are intact.
-type note interface {
+type cacheEntry interface {
 	// blobs returns the size in bytes of each output blob, by digest.
 	blobs() map[v1.Hash]int64
 }
@@ -51,11 +51,11 @@ func (r record) blobs() map[v1.Hash]int64 {
 }
 
 // recordFileName returns the file name of a build record. It starts with name so that the file is easy to identify.
-func noteName(name, key string) string { return name + "-" + key + ".json" }
+func recordFileName(name, key string) string { return name + "-" + key + ".json" }
 
 // loadRecord reads a build record into n and reports whether the record exists and all its blobs are intact.
-func recall(store *bundle.Store, name, key string, n note) (bool, error) {
-	b, err := os.ReadFile(filepath.Join(store.Builds(), noteName(name, key)))
+func loadRecord(store *bundle.Store, name, key string, n cacheEntry) (bool, error) {
+	b, err := os.ReadFile(filepath.Join(store.Builds(), recordFileName(name, key)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -74,12 +74,12 @@ func recall(store *bundle.Store, name, key string, n note) (bool, error) {
 }
 
 // saveRecord writes a build record.
-func remember(store *bundle.Store, name, key string, n note) error {
+func saveRecord(store *bundle.Store, name, key string, n cacheEntry) error {
 	b, err := json.MarshalIndent(n, "", "  ")
 	if err != nil {
 		return err
 	}
-	return store.WriteNote(noteName(name, key), b)
+	return store.WriteNote(recordFileName(name, key), b)
 }
 
 // layoutVersion is part of every cache key. Increment it when this package produces different output from the same

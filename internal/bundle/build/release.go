@@ -70,10 +70,10 @@ func Releases(distro string) ([]Release, error) {
 		return nil, err
 	}
 	defer release()
-	return releasesOf(dir)
+	return readReleases(dir)
 }
 
-func releasesOf(distro string) ([]Release, error) {
+func readReleases(distro string) ([]Release, error) {
 	files, err := filepath.Glob(filepath.Join(distro, "v1.*.yaml"))
 	if err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ import (
 
 // queriedBinaries lists, by component, the binaries whose settings a bundle records. Each of these components has a
 // query program in the directory ask.
-var asked = map[string][]string{
+var queriedBinaries = map[string][]string{
 	"etcd":       {"etcd"},
 	"kubernetes": {"kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler", "kubelet"},
 }
@@ -35,17 +35,17 @@ var ask embed.FS
 
 // settingsRecord is the build record that points to a component's settings blob. It is separate from the component's
 // record so that adding settings does not force a rebuild.
-type settingsNote struct {
+type settingsRecord struct {
 	Digest v1.Hash `json:"digest"`
 	Size   int64   `json:"size"`
 }
 
-func (n settingsNote) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
+func (n settingsRecord) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
 
 // settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
 // It returns nil if the component has no user-configurable settings or its binaries cannot run on this machine.
 func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.Descriptor, error) {
-	if asked[c.name] == nil || b.tools.goos != runtime.GOOS || b.tools.goarch != runtime.GOARCH {
+	if queriedBinaries[c.name] == nil || b.tools.goos != runtime.GOOS || b.tools.goarch != runtime.GOARCH {
 		return nil, nil
 	}
 	source, err := ask.ReadFile("ask/" + c.name + ".go")
@@ -58,18 +58,18 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 	}
 	sum := sha256.Sum256(append(source, key+settingsVersion...))
 	name, key := c.name+"-settings", hex.EncodeToString(sum[:])[:16]
-	var n settingsNote
-	if there, err := recall(b.store, name, key, &n); err != nil {
+	var n settingsRecord
+	if cached, err := loadRecord(b.store, name, key, &n); err != nil {
 		return nil, err
-	} else if !there {
-		b.say(Progress{
+	} else if !cached {
+		b.report(Progress{
 			Component: c.name, Number: len(b.built), Total: b.total, Step: "querying the flags of its binaries",
 		})
 		dir, err := b.store.TempDir()
 		if err != nil {
 			return nil, err
 		}
-		s, err := b.ask(ctx, c, built, source, dir)
+		s, err := b.querySettings(ctx, c, built, source, dir)
 		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 		if n.Digest, n.Size, err = b.store.Put(bytes.NewReader(content)); err != nil {
 			return nil, err
 		}
-		if err := remember(b.store, name, key, n); err != nil {
+		if err := saveRecord(b.store, name, key, n); err != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +93,7 @@ const settingsVersion = "1"
 
 // querySettings gets the feature gates and configuration fields from a component's Go modules, and the flags from its
 // binaries.
-func (b *builder) ask(
+func (b *builder) querySettings(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
 	tools := b.tools
@@ -110,28 +110,28 @@ func (b *builder) ask(
 	if err := tools.run(ctx, c.pin.dir, c.Build.Cgo, nil, nil, "go", args...); err != nil {
 		return nil, err
 	}
-	said, err := tools.output(ctx, dir, program, "settings")
+	output, err := tools.output(ctx, dir, program, "settings")
 	if err != nil {
 		return nil, err
 	}
 	s := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{}}
-	if err := json.Unmarshal(said, s); err != nil {
+	if err := json.Unmarshal(output, s); err != nil {
 		return nil, err
 	}
 	deprecated, err := tools.hiddenFlags(ctx, c, flags)
 	if err != nil {
 		return nil, err
 	}
-	binaries := &bundle.Bundle{Parts: []bundle.Part{c.askedPart(built)}}
+	binaries := &bundle.Bundle{Parts: []bundle.Part{c.queriedPart(built)}}
 	if err := b.store.Unpack(ctx, binaries, bundle.Programs, dir); err != nil {
 		return nil, err
 	}
 	for _, p := range c.Programs {
 		for _, name := range append(p.commands(), p.Name) {
-			if !slices.Contains(asked[c.name], name) {
+			if !slices.Contains(queriedBinaries[c.name], name) {
 				continue
 			}
-			help, err := answerOf(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), "--help", dir)
+			help, err := runWithFlag(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), "--help", dir)
 			if err != nil {
 				return nil, err
 			}
@@ -146,7 +146,7 @@ func (b *builder) ask(
 // addHelp adds the flags and feature gates in a program's help text to s. hidden maps the flags that the help text
 // omits to their deprecation messages.
 func addHelp(s *bundle.Settings, program, help string, hidden map[string]string) error {
-	flags := flagsIn(help)
+	flags := parseFlags(help)
 	if len(flags) == 0 {
 		return fmt.Errorf("%s --help lists no flags: %s", program, lastLine([]byte(help)))
 	}
@@ -156,7 +156,7 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 		}
 	}
 	s.Flags[program] = flags
-	for name, gate := range gatesIn(help) {
+	for name, gate := range parseGates(help) {
 		if _, known := s.Gates[name]; !known { // specific to this program, or a group such as AllAlpha
 			s.Gates[name] = gate
 		}
@@ -165,9 +165,9 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 }
 
 // queriedPart returns a bundle part that contains only the component's binaries listed in queriedBinaries.
-func (c Component) askedPart(built record) bundle.Part {
+func (c Component) queriedPart(built record) bundle.Part {
 	part := bundle.Part{Kind: bundle.Programs, Name: c.name}
-	isAsked := func(name string) bool { return slices.Contains(asked[c.name], name) }
+	isAsked := func(name string) bool { return slices.Contains(queriedBinaries[c.name], name) }
 	for _, p := range c.Programs {
 		if !slices.ContainsFunc(append(p.commands(), p.Name), isAsked) {
 			continue
@@ -182,7 +182,7 @@ func (c Component) askedPart(built record) bundle.Part {
 
 // runWithFlag runs a program with one flag and returns its combined output, because etcd writes part of it to standard
 // error.
-func answerOf(ctx context.Context, program, flag, dir string) (string, error) {
+func runWithFlag(ctx context.Context, program, flag, dir string) (string, error) {
 	run := exec.CommandContext(ctx, program, flag)
 	run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
 	run.WaitDelay = time.Second
@@ -201,12 +201,12 @@ func answerOf(ctx context.Context, program, flag, dir string) (string, error) {
 var flagLine = regexp.MustCompile(`^(?:  -\w, |      |  |  etcd )--([\w.-]+)([ \[].*)?$`)
 
 // parseFlags returns the flags described in a help text.
-func flagsIn(help string) map[string]bundle.Flag {
+func parseFlags(help string) map[string]bundle.Flag {
 	flags := map[string]bundle.Flag{}
 	name, text := "", ""
 	end := func() {
 		if name != "" {
-			flags[name] = flagOf(text)
+			flags[name] = parseFlag(text)
 		}
 		name, text = "", ""
 	}
@@ -227,7 +227,7 @@ func flagsIn(help string) map[string]bundle.Flag {
 
 // parseFlag parses the help text that follows a flag name. pflag prints ` string   Description. (default "x")
 // (DEPRECATED: why)`. etcd prints ` 'x'`, with the description on the next line.
-func flagOf(text string) bundle.Flag {
+func parseFlag(text string) bundle.Flag {
 	var f bundle.Flag
 	if value, rest, more := strings.Cut(text, "\n"); more && !strings.Contains(value, "  ") {
 		f.Default, text = strings.Trim(value, " '"), rest
@@ -254,7 +254,7 @@ func flagOf(text string) bundle.Flag {
 var gateText = regexp.MustCompile(`([A-Za-z0-9]+)=true\|false \(([A-Z]+) - default=(true|false)\)`)
 
 // parseGates returns the feature gates listed in a help text.
-func gatesIn(help string) map[string]bundle.Gate {
+func parseGates(help string) map[string]bundle.Gate {
 	gates := map[string]bundle.Gate{}
 	for _, m := range gateText.FindAllStringSubmatch(help, -1) {
 		if _, again := gates[m[1]]; !again { // a gate may be listed again for another condition
@@ -266,7 +266,7 @@ func gatesIn(help string) map[string]bundle.Gate {
 
 // markHiddenCall matches a MarkDeprecated or MarkHidden call and captures the flag name and message. Such flags are
 // still accepted but are omitted from the help text.
-var marking = regexp.MustCompile(`\.Mark(?:Deprecated|Hidden)\(\s*"([\w.-]+)"(?:,\s*"((?:[^"\\]|\\.)*)")?`)
+var markHiddenCall = regexp.MustCompile(`\.Mark(?:Deprecated|Hidden)\(\s*"([\w.-]+)"(?:,\s*"((?:[^"\\]|\\.)*)")?`)
 
 // hidden maps a program name and the name of a flag that its help text omits to the deprecation message.
 type hidden map[string]map[string]string
@@ -277,7 +277,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 	commands := map[string]string{}
 	for _, p := range c.Programs {
 		for _, cmd := range p.Commands {
-			if slices.Contains(asked[c.name], cmd.Name) {
+			if slices.Contains(queriedBinaries[c.name], cmd.Name) {
 				packages, commands[cmd.Package] = append(packages, cmd.Package), cmd.Name
 			}
 		}
@@ -303,7 +303,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 			if err != nil {
 				return nil, err
 			}
-			marked[f[0]] = append(marked[f[0]], marking.FindAllStringSubmatch(string(source), -1)...)
+			marked[f[0]] = append(marked[f[0]], markHiddenCall.FindAllStringSubmatch(string(source), -1)...)
 		}
 		// go list prints dependencies before the packages that import them.
 		if program := commands[f[0]]; program != "" {

@@ -72,7 +72,7 @@ func TestFlagsIn(t *testing.T) {
 			"max-snapshots": {Default: "5", Deprecated: "Deprecated in v3.6 and will be decommissioned in v3.8."},
 		},
 	} {
-		got := flagsIn(help)
+		got := parseFlags(help)
 		for _, name := range slices.Sorted(maps.Keys(want)) {
 			if f, found := got[name]; !found || f != want[name] {
 				t.Errorf("--%s is %+v (found: %t), want %+v", name, f, found, want[name])
@@ -86,7 +86,7 @@ func TestFlagsIn(t *testing.T) {
 }
 
 func TestGatesIn(t *testing.T) {
-	got := gatesIn(kubernetesHelp + etcdHelp)
+	got := parseGates(kubernetesHelp + etcdHelp)
 	want := map[string]bundle.Gate{
 		"APIServerIdentity": {Stage: "BETA", Default: true}, "AllAlpha": {Stage: "ALPHA"}, "AllBeta": {Stage: "BETA"},
 	}
@@ -103,7 +103,7 @@ func TestAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range releases {
-		for name, binaries := range asked {
+		for name, binaries := range queriedBinaries {
 			c, err := readComponent(distro, name, r)
 			if err != nil {
 				t.Fatal(err)
@@ -130,7 +130,7 @@ func TestMarking(t *testing.T) {
 		"it goes")
 	fs.MarkDeprecated("old", why); fs.MarkHidden("secret")`
 	var got []string
-	for _, m := range marking.FindAllStringSubmatch(source, -1) {
+	for _, m := range markHiddenCall.FindAllStringSubmatch(source, -1) {
 		got = append(got, m[1]+": "+m[2])
 	}
 	if want := []string{`port: use \"x\"`, "count: it goes", "old: ", "secret: "}; !slices.Equal(got, want) {

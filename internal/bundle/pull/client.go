@@ -58,7 +58,7 @@ type finalError struct{ error }
 func (e finalError) Unwrap() error { return e.error }
 
 // advise returns advice to append to the error of a failed request, and reports whether a retry may succeed.
-func advise(err error) (advice string, passing bool) {
+func advise(err error) (advice string, transient bool) {
 	status, answered := errors.AsType[statusError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, disk := errors.AsType[*fs.PathError](err)
@@ -131,19 +131,19 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 	if r.StatusCode != http.StatusOK && r.StatusCode != http.StatusPartialContent {
 		return statusError(r.StatusCode)
 	}
-	err = read(r, watched{r.Body, func(n int) { timer.Reset(c.stall); c.received.Add(int64(n)) }})
+	err = read(r, progressReader{r.Body, func(n int) { timer.Reset(c.stall); c.received.Add(int64(n)) }})
 	return cmp.Or(context.Cause(ctx), err) // after a cancellation, a truncated response may look complete
 }
 
 // progressReader reports the size of each read.
-type watched struct {
-	from io.Reader
-	tell func(bytes int)
+type progressReader struct {
+	from   io.Reader
+	onRead func(bytes int)
 }
 
-func (w watched) Read(b []byte) (int, error) {
+func (w progressReader) Read(b []byte) (int, error) {
 	n, err := w.from.Read(b)
-	w.tell(n)
+	w.onRead(n)
 	return n, err
 }
 

@@ -22,14 +22,14 @@ const maxFile = 1 << 30
 const adviceIfChanged = "; pull again, and if the error persists, check the mirror or proxy"
 
 // verificationError returns the error for a download that failed verification.
-func refused(what string, why error) error {
+func verificationError(what string, why error) error {
 	return fmt.Errorf("verification failed for %s: %w%s", what, why, adviceIfChanged)
 }
 
 // download fetches the blob with digest want into the store, unless it is already there. It resumes a partial download.
 func (c *client) download(ctx context.Context, store *bundle.Store, address string, want v1.Hash) error {
 	if want.Algorithm != "sha256" {
-		return refused(address, errors.New("it has no SHA-256 digest"))
+		return verificationError(address, errors.New("it has no SHA-256 digest"))
 	}
 	partial := store.DownloadPath(want)
 	lock := flock.New(partial) // images share layers, and other commands may use the store
@@ -61,7 +61,7 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	}
 	has, most := earlier, earlier
 	err = c.retry(ctx, address, func() (further bool, err error) {
-		has, err = c.rest(ctx, f, address, has, want)
+		has, err = c.downloadRest(ctx, f, address, has, want)
 		further, most = has > most, max(has, most)
 		return further, err
 	})
@@ -78,11 +78,11 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	if earlier > 0 { // the bytes from an earlier pull may be the corrupt ones
 		return c.fill(ctx, f, address, want)
 	}
-	return refused(address, fmt.Errorf("its digest is %s, expected %s", got, want))
+	return verificationError(address, fmt.Errorf("its digest is %s, expected %s", got, want))
 }
 
 // downloadRest makes one request for the bytes after offset has, appends them to f, and returns the new size of f.
-func (c *client) rest(ctx context.Context, f *os.File, address string, has int64, want v1.Hash) (int64, error) {
+func (c *client) downloadRest(ctx context.Context, f *os.File, address string, has int64, want v1.Hash) (int64, error) {
 	h := http.Header{}
 	if has > 0 {
 		h.Set("Range", fmt.Sprintf("bytes=%d-", has))

@@ -21,9 +21,9 @@ func sampleDigest() v1.Hash {
 	return h
 }
 
-// downloads fetches the sample from a server that uses each handler for one request, and the last handler for all
+// downloadSample fetches the sample from a server that uses each handler for one request, and the last handler for all
 // further requests. It returns the number of bytes received.
-func downloads(t *testing.T, store *bundle.Store, wantError string, handlers ...http.HandlerFunc) int {
+func downloadSample(t *testing.T, store *bundle.Store, wantError string, handlers ...http.HandlerFunc) int {
 	t.Helper()
 	var asked atomic.Int64
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -35,8 +35,8 @@ func downloads(t *testing.T, store *bundle.Store, wantError string, handlers ...
 		c.stall = 200 * time.Millisecond
 	}
 	err := c.download(t.Context(), store, s.URL, sampleDigest())
-	if says(t, err, wantError); err == nil {
-		says(t, store.Check(sampleDigest(), int64(len(sample))), "")
+	if checkError(t, err, wantError); err == nil {
+		checkError(t, store.Check(sampleDigest(), int64(len(sample))), "")
 	} else if strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
@@ -64,17 +64,17 @@ func cut(first string) http.HandlerFunc {
 
 func TestInterruptedAtAnyByte(t *testing.T) {
 	for n := range len(sample) + 1 {
-		if got := downloads(t, newStore(t), "", cut(sample[:n]), withRanges); got != len(sample) {
+		if got := downloadSample(t, newStore(t), "", cut(sample[:n]), withRanges); got != len(sample) {
 			t.Errorf("connection cut at byte %d: %d bytes were transferred", n, got)
 		}
-		downloads(t, newStore(t), "", func(w http.ResponseWriter, _ *http.Request) {
+		downloadSample(t, newStore(t), "", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Transfer-Encoding", "identity") // no Content-Length and no chunked encoding
 			fmt.Fprint(w, sample[:n])
 		}, withRanges)
-		downloads(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)
+		downloadSample(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)
 		store := newStore(t)
-		downloads(t, store, "next pull resumes", cut(sample[:n]), status(503))
-		if got := downloads(t, store, "", withRanges); got != len(sample)-n {
+		downloadSample(t, store, "next pull resumes", cut(sample[:n]), status(503))
+		if got := downloadSample(t, store, "", withRanges); got != len(sample)-n {
 			t.Errorf("stopped at %d: the next run got %d bytes", n, got)
 		}
 	}
@@ -83,21 +83,21 @@ func TestInterruptedAtAnyByte(t *testing.T) {
 func TestChangedAtAnyByte(t *testing.T) {
 	for n := range len(sample) + 1 {
 		wrong, store := sample[:n]+"!", newStore(t)
-		downloads(t, store, "refused", cut(wrong), withRanges)
-		downloads(t, store, "", withRanges)
+		downloadSample(t, store, "refused", cut(wrong), withRanges)
+		downloadSample(t, store, "", withRanges)
 		store = newStore(t)
-		downloads(t, store, "503", cut(wrong), status(503))
-		downloads(t, store, "", withRanges)
+		downloadSample(t, store, "503", cut(wrong), status(503))
+		downloadSample(t, store, "", withRanges)
 	}
 }
 
 func TestTriesCountWithoutProgress(t *testing.T) {
-	downloads(t, newStore(t), "", cut(sample[:1]), func(w http.ResponseWriter, r *http.Request) {
+	downloadSample(t, newStore(t), "", cut(sample[:1]), func(w http.ResponseWriter, r *http.Request) {
 		from := strings.Trim(r.Header.Get("Range"), "bytes=-")
 		r.Header.Set("Range", "bytes="+from+"-"+from)
 		withRanges(w, r)
 	})
-	downloads(t, newStore(t), "unexpected EOF", cut(sample[:5]))
+	downloadSample(t, newStore(t), "unexpected EOF", cut(sample[:5]))
 }
 
 func TestStall(t *testing.T) {
@@ -107,15 +107,15 @@ func TestStall(t *testing.T) {
 		w.(http.Flusher).Flush()
 		hang(w, r)
 	}
-	downloads(t, newStore(t), "", hang, midway, withRanges)
-	downloads(t, newStore(t), "--stall-timeout", midway)
+	downloadSample(t, newStore(t), "", hang, midway, withRanges)
+	downloadSample(t, newStore(t), "--stall-timeout", midway)
 }
 
 func TestBadAnswers(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(withRanges))
 	defer plain.Close()
-	downloads(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", http.StatusFound).ServeHTTP)
-	downloads(t, newStore(t), "loop", http.RedirectHandler("/?secret", http.StatusFound).ServeHTTP)
-	downloads(t, newStore(t), "anonymous", status(401), withRanges)
-	downloads(t, newStore(t), "--mirror that has it", status(404), withRanges)
+	downloadSample(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", http.StatusFound).ServeHTTP)
+	downloadSample(t, newStore(t), "loop", http.RedirectHandler("/?secret", http.StatusFound).ServeHTTP)
+	downloadSample(t, newStore(t), "anonymous", status(401), withRanges)
+	downloadSample(t, newStore(t), "--mirror that has it", status(404), withRanges)
 }

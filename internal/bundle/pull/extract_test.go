@@ -22,20 +22,20 @@ func FuzzExtract(f *testing.F) {
 		var b bytes.Buffer
 		w := tar.NewWriter(&b)
 		for _, h := range headers {
-			says(f, w.WriteHeader(&h), "")
+			checkError(f, w.WriteHeader(&h), "")
 		}
 		f.Add(b.Bytes())
 	}
 	f.Fuzz(func(t *testing.T, archive []byte) {
 		outer := t.TempDir()
 		dir := filepath.Join(outer, "in")
-		says(t, os.Mkdir(dir, 0o700), "")
+		checkError(t, os.Mkdir(dir, 0o700), "")
 		lacks, failed := extract(bytes.NewReader(archive), []string{"bin/a"}, dir)
 		info, err := os.Lstat(filepath.Join(dir, "a"))
 		if err == nil && info.Mode() != 0o700 || failed == nil && (err == nil) != (len(lacks) == 0) {
 			t.Errorf("extracted file: %v, %v; reported as missing: %q", info, err, lacks)
 		}
-		says(t, fs.WalkDir(os.DirFS(outer), ".", func(name string, _ fs.DirEntry, err error) error {
+		checkError(t, fs.WalkDir(os.DirFS(outer), ".", func(name string, _ fs.DirEntry, err error) error {
 			if name != "." && name != "in" && name != "in/a" {
 				t.Errorf("unexpected file %s was written", name)
 			}

@@ -23,13 +23,13 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	}
 	digest, err := checksumOf(name, string(sums))
 	if err != nil {
-		return "", refused(beside+f.Checksum, err)
+		return "", verificationError(beside+f.Checksum, err)
 	}
 	var signatures [][]byte
 	for _, s := range f.signatures() {
 		b, err := c.document(ctx, beside+s, "*/*")
 		if err != nil {
-			return "", unsigned(address, err)
+			return "", signatureDownloadError(address, err)
 		}
 		signatures = append(signatures, b)
 	}
@@ -43,7 +43,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	defer blob.Close()
 	verified, err := p.trust.file(f, digest, io.NewSectionReader(blob, 0, maxFile), signatures)
 	if err != nil {
-		return "", refused(address, err)
+		return "", verificationError(address, err)
 	}
 	if f.plain {
 		return verified, writeBinary(dir, f.Binaries[0], blob)
@@ -65,7 +65,7 @@ func (f file) signatures() []string {
 }
 
 // signatureDownloadError returns the error for a signature that could not be downloaded.
-func unsigned(what string, err error) error {
+func signatureDownloadError(what string, err error) error {
 	if errors.Is(err, errNotFound) {
 		return fmt.Errorf("verification failed for %s: upstream signs it, but the signature is missing: %w", what, err)
 	}

@@ -36,14 +36,14 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	}
 	content, err := asOCI(m)
 	if err != nil {
-		return d, refused(i.Name, err)
+		return d, verificationError(i.Name, err)
 	}
 	for _, b := range append([]v1.Descriptor{m.Config}, m.Layers...) {
 		if err := r.download(ctx, p.store, r.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
 			return d, err
 		}
 		if blob, err := os.Stat(p.store.BlobPath(b.Digest)); err != nil || blob.Size() != b.Size {
-			return d, cmp.Or(err, refused(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest)))
+			return d, cmp.Or(err, verificationError(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest)))
 		}
 	}
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
@@ -80,7 +80,7 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	}
 	layers, err := find(ctx, digest)
 	if err != nil {
-		return "", unsigned(i.Name, err)
+		return "", signatureDownloadError(i.Name, err)
 	}
 	name, _, _ := strings.Cut(i.Name, ":")
 	why := errors.New("upstream signs it, but the signature is missing")
@@ -88,7 +88,7 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 		content, _, err := r.read(ctx, "blobs", l.Digest.String())
 		switch {
 		case err != nil:
-			return "", unsigned(i.Name, err)
+			return "", signatureDownloadError(i.Name, err)
 		case i.Cosign != nil:
 			why = p.trust.root.Image(name, digest, content, l.Annotations, *by)
 		default:
@@ -98,7 +98,7 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 			return p.trust.logged(what, by), nil
 		}
 	}
-	return "", refused(i.Name, why)
+	return "", verificationError(i.Name, why)
 }
 
 // asOCI encodes a manifest with OCI media types instead of Docker's, as readers of an OCI image layout expect. The

@@ -35,7 +35,7 @@ func parseMirrors(list, known []string) (mirrors, error) {
 
 // file returns the URL to download an upstream file from, which is on the mirror if there is one.
 func (m mirrors) file(upstream string) string {
-	if origin, rest := originOf(upstream); m[origin] != nil {
+	if origin, rest := splitOrigin(upstream); m[origin] != nil {
 		return m[origin].String() + "/" + rest
 	}
 	return upstream
@@ -44,7 +44,7 @@ func (m mirrors) file(upstream string) string {
 // repository returns the registry API URL of a repository. A mirror's path is prepended to the repository name, like a
 // Harbor project.
 func (m mirrors) repository(name string) string {
-	origin, rest := originOf(name)
+	origin, rest := splitOrigin(name)
 	if u := m[origin]; u != nil {
 		return u.Scheme + "://" + u.Host + "/v2" + u.Path + "/" + rest
 	}
@@ -56,7 +56,7 @@ func (m mirrors) repository(name string) string {
 
 // note returns a suffix for the verification summary of unsigned content, stating that its checksum came from a mirror.
 func (m mirrors) note(upstream string) string {
-	switch origin, _ := originOf(upstream); {
+	switch origin, _ := splitOrigin(upstream); {
 	case m[origin] == nil:
 		return ""
 	case m[origin].Scheme == "http":

@@ -55,7 +55,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 	var layers []v1.Descriptor
 	var from, verified []string
 	for _, b := range binaries {
-		origin, _ := originOf(b.layer.Annotations[bundle.SourceAnnotation])
+		origin, _ := splitOrigin(b.layer.Annotations[bundle.SourceAnnotation])
 		layers, from, verified = append(layers, b.layer), append(from, origin), append(verified, b.verified)
 	}
 	settings, asked, err := c.settings(ctx)
@@ -90,12 +90,12 @@ func (c component) settings(ctx context.Context) (*bundle.Settings, []string, er
 	defer cancel()
 	s := &bundle.Settings{Partial: true, Flags: map[string]map[string]bundle.Flag{}, Gates: map[string]bundle.Gate{}}
 	var asked []string
-	for _, name := range c.Asked() {
-		switch err := c.Ask(ctx, filepath.Join(c.dir, name), s); {
+	for _, name := range c.QueriedBinaries() {
+		switch err := c.QuerySettings(ctx, filepath.Join(c.dir, name), s); {
 		// no glibc, or the store is mounted noexec
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
 		case err != nil:
-			return nil, nil, refused(name, fmt.Errorf("%w (or this workstation cannot run upstream binaries)", err))
+			return nil, nil, verificationError(name, fmt.Errorf("%w (or this workstation cannot run upstream binaries)", err))
 		default:
 			asked = append(asked, name)
 		}

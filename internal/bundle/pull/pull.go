@@ -89,7 +89,7 @@ func Pull(ctx context.Context, store *bundle.Store, o Options) (*Result, error) 
 	if err != nil && ctx.Err() != nil {
 		return nil, fmt.Errorf("interrupted (%w): the next pull resumes the downloads", ctx.Err())
 	}
-	return r, bundle.ExplainRoom(err, "A pull needs about 3 GB.",
+	return r, bundle.ExplainDiskFull(err, "A pull needs about 3 GB.",
 		bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
 }
 
@@ -143,7 +143,7 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 		}
 		tasks = append(tasks, p.tasks(c)...)
 	}
-	got, err := p.all(ctx, tasks)
+	got, err := p.runTasks(ctx, tasks)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +243,7 @@ func (p *puller) tasks(c component) (list []task) {
 }
 
 // runTasks runs tasks concurrently, stops at the first failure, and returns their results in task order.
-func (p *puller) all(ctx context.Context, tasks []task) ([]pulled, error) {
+func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 	var mu sync.Mutex
 	done := 0
 	tell := func(finished string) {

@@ -24,7 +24,7 @@ import (
 )
 
 // checkError fails the test unless err contains want or, if want is empty, err is nil.
-func says(t testing.TB, err error, want string) {
+func checkError(t testing.TB, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Fatalf("got %v, want %q", err, want)
@@ -34,9 +34,9 @@ func says(t testing.TB, err error, want string) {
 func newStore(t *testing.T) *bundle.Store {
 	t.Helper()
 	s, err := bundle.Open(t.TempDir())
-	says(t, err, "")
+	checkError(t, err, "")
 	release, err := s.Add(t.Context())
-	says(t, err, "")
+	checkError(t, err, "")
 	t.Cleanup(release)
 	return s
 }
@@ -46,7 +46,7 @@ func newStore(t *testing.T) *bundle.Store {
 func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
 	t.Helper()
 	distro := t.TempDir()
-	says(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
+	checkError(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
 	versions := map[string]string{}
@@ -75,21 +75,21 @@ func edit(t *testing.T, pattern, old, now string) {
 	files, _ := filepath.Glob(pattern)
 	for _, f := range files {
 		b, err := os.ReadFile(f)
-		says(t, errors.Join(err, os.WriteFile(f, regexp.MustCompile(old).ReplaceAll(b, []byte(now)), 0o600)), "")
+		checkError(t, errors.Join(err, os.WriteFile(f, regexp.MustCompile(old).ReplaceAll(b, []byte(now)), 0o600)), "")
 	}
 }
 
 func releases(t *testing.T) []build.Release {
 	t.Helper()
 	list, err := build.Releases("../../../distro")
-	says(t, err, "")
+	checkError(t, err, "")
 	return list
 }
 
-func pulls(t *testing.T, s *bundle.Store, o Options, wantError string) *Result {
+func runPull(t *testing.T, s *bundle.Store, o Options, wantError string) *Result {
 	t.Helper()
 	r, err := Pull(t.Context(), s, o)
-	says(t, err, wantError)
+	checkError(t, err, wantError)
 	return r
 }
 
@@ -99,9 +99,9 @@ func TestLikeBuilt(t *testing.T) {
 		_, o := serve(t, r)
 		o.With, o.Platform = []string{"calico", "registry"}, "linux/"+runtime.GOARCH
 		store := newStore(t)
-		b := pulls(t, store, o, "").Bundle
+		b := runPull(t, store, o, "").Bundle
 		a, err := build.NewAssembly(t.Context(), store, o.Options)
-		says(t, err, "")
+		checkError(t, err, "")
 		a.Close()
 		for _, c := range a.Components {
 			for _, i := range c.Images {
@@ -125,7 +125,7 @@ func TestLikeBuilt(t *testing.T) {
 func TestPull(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
 	store, root := newStore(t), t.TempDir()
-	b := pulls(t, store, o, "").Bundle
+	b := runPull(t, store, o, "").Bundle
 	for _, p := range b.Parts {
 		want, found := map[string]string{"kubernetes": pulltest.Staging + " without the transparency log",
 			"containerd": "provenance", "flannel": "provenance", "runc": "OpenPGP",
@@ -142,7 +142,7 @@ func TestPull(t *testing.T) {
 		s.Flags["kube-scheduler"]["of-kube-scheduler"].Type != "string" {
 		t.Errorf("the settings are %+v", s)
 	}
-	says(t, store.Unpack(t.Context(), b, bundle.Programs, root), "")
+	checkError(t, store.Unpack(t.Context(), b, bundle.Programs, root), "")
 	for command, want := range map[string]string{
 		"usr/local/bin/kubelet 'a  b'": "kubelet a  b", "usr/local/bin/kubernetes kube-proxy -x": "kube-proxy -x",
 		"usr/local/bin/kube-apiserver": "kube-apiserver is not among", "opt/cni/bin/cni bridge": "bridge v",
@@ -155,9 +155,9 @@ func TestPull(t *testing.T) {
 
 	// A second pull repairs the store, and downloads no binary again.
 	pause, _ := b.Image("pause")
-	says(t, os.WriteFile(store.BlobPath(pause.Blobs[1].Digest), []byte("damaged"), 0o600), "")
+	checkError(t, os.WriteFile(store.BlobPath(pause.Blobs[1].Digest), []byte("damaged"), 0o600), "")
 	u.Set(changing(`(kubelet|gz)$`, missing))
-	if r := pulls(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
+	if r := runPull(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
 		t.Errorf("the second pull produced a different bundle")
 	}
 	if v, err := store.Verify(t.Context(), nil); err != nil || len(v.Faults) > 0 {
@@ -165,7 +165,7 @@ func TestPull(t *testing.T) {
 	}
 
 	o.Program = "/bin/false"
-	r := pulls(t, store, o, "")
+	r := runPull(t, store, o, "")
 	before, _ := b.Program("cni")
 	if now, _ := r.Bundle.Program("cni"); now.Content == before.Content || r.Replaced != b.Digest {
 		t.Error("changing a member binary did not change the program and the bundle")
@@ -240,20 +240,20 @@ func TestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := newStore(t)
 			u.Set(c.change)
-			pulls(t, store, o, c.want)
+			runPull(t, store, o, c.want)
 			if list, err := store.List(t.Context()); err != nil || len(list) > 0 {
 				t.Errorf("the store has %v, %v", list, err)
 			}
 			// one fails before it is stored, the other after
 			if name == "changed layer" || name == "other kubelet" {
 				u.Set(nil)
-				pulls(t, store, o, "")
+				runPull(t, store, o, "")
 			}
 		})
 	}
 	u.Set(nil)
 	edit(t, o.Distro+"/upstream.yaml", `flannel-io/flannel/\.github`, "other/flannel/.github")
-	pulls(t, newStore(t), o, "is signed by")
+	runPull(t, newStore(t), o, "is signed by")
 }
 
 func TestOptions(t *testing.T) {
@@ -270,7 +270,7 @@ func TestOptions(t *testing.T) {
 	} {
 		o := good
 		change(&o)
-		pulls(t, newStore(t), o, want)
+		runPull(t, newStore(t), o, want)
 	}
 }
 
@@ -283,7 +283,7 @@ func TestMirrors(t *testing.T) {
 		}
 	}
 	m, err := parseMirrors([]string{"a=http://m:1/"}, []string{"a"})
-	says(t, err, "")
+	checkError(t, err, "")
 	for got, want := range map[string]string{
 		m.file("https://a/f"): "http://m:1/f", m.file("https://b/f"): "https://b/f",
 		m.repository("a/r"): "http://m:1/v2/r", m.repository("docker.io/c/n"): "https://registry-1.docker.io/v2/c/n",
@@ -303,7 +303,7 @@ func TestWrongSize(t *testing.T) {
 		right, wrong = b, bytes.Replace(b, []byte(`"size":`), []byte(`"size":1`), 1)
 		return b
 	}))
-	pulls(t, newStore(t), o, "")
+	runPull(t, newStore(t), o, "")
 	sum := func(b []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(b)) }
 	u.Set(func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
 		if strings.HasSuffix(r.URL.Path, string(sum(wrong))) {
@@ -311,7 +311,7 @@ func TestWrongSize(t *testing.T) {
 		}
 		return bytes.ReplaceAll(content, sum(right), sum(wrong))
 	})
-	pulls(t, newStore(t), o, "a wrong size")
+	runPull(t, newStore(t), o, "a wrong size")
 }
 
 // An optional component without an upstream source is kept if the stored bundle has it, and is an error otherwise.
@@ -319,20 +319,20 @@ func TestOptional(t *testing.T) {
 	_, o := serve(t, releases(t)[0])
 	store := newStore(t)
 	o.With = []string{"calico"}
-	pulls(t, store, o, "")
+	runPull(t, store, o, "")
 	edit(t, o.Distro+"/upstream.yaml", `(?m)^calico:`, "other:")
-	pulls(t, newStore(t), o, "calico cannot be pulled")
+	runPull(t, newStore(t), o, "calico cannot be pulled")
 	o.With = nil
-	node, kept := pulls(t, store, o, "").Bundle.Image("calico/node")
+	node, kept := runPull(t, store, o, "").Bundle.Image("calico/node")
 	if !kept {
 		t.Fatal("Calico was dropped from the bundle")
 	}
-	says(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
-	pulls(t, store, o, "no intact build")
+	checkError(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
+	runPull(t, store, o, "no intact build")
 	edit(t, o.Distro+"/upstream.yaml", `(?m)^other:`, "calico:")
-	pulls(t, store, o, "pull upstream's with --with calico")
+	runPull(t, store, o, "pull upstream's with --with calico")
 	o.Without = []string{"calico"}
-	if _, kept := pulls(t, store, o, "").Bundle.Image("calico/node"); kept {
+	if _, kept := runPull(t, store, o, "").Bundle.Image("calico/node"); kept {
 		t.Error("Calico was kept despite --without")
 	}
 }
@@ -344,10 +344,10 @@ func TestOwnImageHasLibraries(t *testing.T) {
 	}
 	_, o := serve(t, releases(t)[0])
 	store, root := newStore(t), t.TempDir()
-	image, _ := pulls(t, store, o, "").Bundle.Image("kubewright-approver")
+	image, _ := runPull(t, store, o, "").Bundle.Image("kubewright-approver")
 	image.Kind = bundle.Programs
-	says(t, store.Unpack(t.Context(), &bundle.Bundle{Parts: []bundle.Part{image}}, bundle.Programs, root), "")
+	checkError(t, store.Unpack(t.Context(), &bundle.Bundle{Parts: []bundle.Part{image}}, bundle.Programs, root), "")
 	cmd := exec.Command("/kubewright-approver")
 	cmd.Env, cmd.SysProcAttr = []string{"LD_LIBRARY_PATH=/lib"}, &syscall.SysProcAttr{Chroot: root}
-	says(t, cmd.Run(), "")
+	checkError(t, cmd.Run(), "")
 }

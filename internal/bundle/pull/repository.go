@@ -39,7 +39,7 @@ func (r *repository) read(ctx context.Context, kind, reference string) ([]byte, 
 	}
 	digest, _, err := v1.SHA256(bytes.NewReader(content))
 	if kind != "referrers" && strings.Contains(reference, ":") && digest.String() != reference {
-		err = refused(address, fmt.Errorf("its digest is %s", digest))
+		err = verificationError(address, fmt.Errorf("its digest is %s", digest))
 	}
 	return content, digest, err
 }
@@ -50,7 +50,7 @@ func (r *repository) manifest(ctx context.Context, kind, reference string) (m ma
 		return m, err
 	}
 	if err := json.Unmarshal(content, &m); err != nil {
-		return m, refused(r.address+"/"+kind+"/"+reference, fmt.Errorf("invalid manifest: %q", err.Error()))
+		return m, verificationError(r.address+"/"+kind+"/"+reference, fmt.Errorf("invalid manifest: %q", err.Error()))
 	}
 	return m, nil
 }

@@ -86,7 +86,7 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 }
 
 // splitOrigin splits a URL or an image name into its host and the remainder.
-func originOf(name string) (origin, rest string) {
+func splitOrigin(name string) (origin, rest string) {
 	origin, rest, _ = strings.Cut(strings.TrimPrefix(name, "https://"), "/")
 	return origin, rest
 }
@@ -103,7 +103,7 @@ func origins(sources map[string]source) []string {
 		}
 	}
 	for i, name := range list {
-		list[i], _ = originOf(name)
+		list[i], _ = splitOrigin(name)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)

@@ -23,10 +23,10 @@ type trust struct {
 }
 
 func readTrust(o Options) (t trust, err error) {
-	if t.root, err = parsed("--trusted-root", o.TrustedRoot, signature.PublicRoot, signature.ParseRoot); err != nil {
+	if t.root, err = parseFileOrDefault("--trusted-root", o.TrustedRoot, signature.PublicRoot, signature.ParseRoot); err != nil {
 		return t, err
 	}
-	if t.keyring, err = parsed("--keyring", o.Keyring, signature.RuncKeyring, signature.ParseKeyring); err != nil {
+	if t.keyring, err = parseFileOrDefault("--keyring", o.Keyring, signature.RuncKeyring, signature.ParseKeyring); err != nil {
 		return t, err
 	}
 	if o.TrustedRoot != "" {
@@ -36,13 +36,13 @@ func readTrust(o Options) (t trust, err error) {
 		t.keyringNote = ", against --keyring"
 	}
 	if o.CAFile != "" {
-		t.cas, err = parsed("--ca-file", o.CAFile, "", withSystemCAs)
+		t.cas, err = parseFileOrDefault("--ca-file", o.CAFile, "", withSystemCAs)
 	}
 	return t, err
 }
 
 // parseFileOrDefault parses the file given with a flag, or text if no file was given.
-func parsed[T any](flag, file, text string, parse func(string) (*T, error)) (*T, error) {
+func parseFileOrDefault[T any](flag, file, text string, parse func(string) (*T, error)) (*T, error) {
 	if file != "" {
 		b, err := os.ReadFile(file)
 		if err != nil {

@@ -20,7 +20,7 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 		return nil
 	}
 	records, all := Recorded(c, observed), Addresses{}
-	owners := ownersOf(c, observed, records)
+	owners := newOwners(c, observed, records)
 	for _, h := range hosts {
 		recorded := records.sources(h)
 		others := recorded
@@ -77,7 +77,7 @@ type owners struct {
 	ranges []netip.Prefix
 }
 
-func ownersOf(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
+func newOwners(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
 	o := owners{configured: map[netip.Addr][]string{}, claimed: map[netip.Addr][]string{},
 		shared: parse(c.Endpoint.Address, c.Registry.Address)}
 	for _, text := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {

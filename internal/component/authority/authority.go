@@ -46,12 +46,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				steps, s.Needs = append(steps, record), []plan.Goal{component.KeysRecorded}
 			}
 		} else {
-			s.Resources = append(s.Resources, known(in, h)...)
+			s.Resources = append(s.Resources, trustedCertificates(in, h)...)
 			// Wait until the CA key is stored. If other hosts trusted a CA whose key was lost in an interrupted run,
 			// that CA could never be recovered.
 			s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
 			if in.Hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Key {
-				steps = append(steps, demoted(h.Name))
+				steps = append(steps, demotionStep(h.Name))
 			}
 		}
 		steps = append(steps, s)
@@ -61,7 +61,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // demotionStep returns the step that removes the CA keys from a former control plane node after all current ones have
 // them. The Kubernetes CA key is removed last, because its presence tells the next run that the cleanup is incomplete.
-func demoted(host string) plan.Step {
+func demotionStep(host string) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: host, Name: "no CA keys"},
 		Needs: []plan.Goal{component.CAs(host), component.KeysPlaced, component.APIServerGone(host)}}
 	for _, name := range []string{pki.Kubelet, pki.Etcd, pki.Kubernetes} {
@@ -72,7 +72,7 @@ func demoted(host string) plan.Step {
 
 // trustedCertificates returns the CA certificates for a host that is not a control plane node: the Kubernetes CA, the
 // etcd CA if the host runs an etcd member, and the kubelet CA if it runs a kubelet.
-func known(in component.Context, h v1alpha1.Host) []resource.Resource {
+func trustedCertificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 	names := []rotation.Name{rotation.Kubernetes}
 	if in.Cluster.HasAnyMember(h) {
 		names = append(names, rotation.Etcd)

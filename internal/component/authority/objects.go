@@ -90,7 +90,7 @@ func tokenSteps(in component.Context) []plan.Step {
 	}
 	var steps []plan.Step
 	tokens := []resource.Resource{kubeapi.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,
 			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{in.KeysInUse(h)},

@@ -33,7 +33,7 @@ import (
 const Step = "backups"
 
 // Enabled reports whether Kubewright backs up the cluster. Backups of an external etcd are the user's responsibility.
-func Taken(c *cluster.Cluster) bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
+func Enabled(c *cluster.Cluster) bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
 
 // Report returns the report on the backups stored on a control plane node.
 func Report(c *cluster.Cluster) etcdmember.BackupsReport {
@@ -43,10 +43,10 @@ func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 // Steps returns a step for each reachable control plane node, and findings about the backup configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Etcd.External.Wanted() || in.Shared[credential.BackupKey] == "" {
-		return nil, unsaved(in, "your responsibility, because etcd is external")
+		return nil, noUpgradeBackup(in, "your responsibility, because etcd is external")
 	}
 	if in.Cluster.Backup.Disabled {
-		return oldBackups(in), unsaved(in, "disabled (backup.disabled)")
+		return oldBackups(in), noUpgradeBackup(in, "disabled (backup.disabled)")
 	}
 	calendar, every, err := calendar(in.Cluster.Backup.Schedule)
 	if err != nil {
@@ -112,16 +112,16 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, s)
 	}
 	if lacks != "" {
-		problems = append(problems, unsaved(in, "untested, so none is taken automatically")...)
+		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
 	} else if in.Leaves != nil {
-		steps = append(steps, before(in))
+		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
 }
 
 // noUpgradeBackup returns a warning that no backup will be taken before an upgrade that only a restore can undo. It
 // returns nil if no such upgrade is in progress.
-func unsaved(in component.Context, why string) []plan.Finding {
+func noUpgradeBackup(in component.Context, why string) []plan.Finding {
 	if in.Leaves == nil {
 		return nil
 	}
@@ -131,7 +131,7 @@ func unsaved(in component.Context, why string) []plan.Finding {
 
 // preUpgradeStep returns the step that takes a backup before API servers move to another minor version. It runs after
 // the host's backup settings are written, and uses them.
-func before(in component.Context) plan.Step {
+func preUpgradeStep(in component.Context) plan.Step {
 	return plan.Step{
 		StepID:   plan.StepID{Host: in.Executor, Name: "backup before the upgrade"},
 		Provides: []plan.Goal{component.Saved},
@@ -170,7 +170,7 @@ const (
 
 // programs returns the binaries needed to test backups, or the name of the first one that the bundle lacks. Bundles
 // that predate the backup feature lack them.
-func programs(b *bundle.Bundle) (list []resource.Resource, lacks string) {
+func programs(b *bundle.Bundle) (list []resource.Resource, missing string) {
 	for _, name := range []string{"etcd", "etcdutl"} {
 		program, found := component.Program(b, name)
 		if !found {

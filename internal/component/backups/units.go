@@ -75,7 +75,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	// If both the day of the month and the day of the week are restricted, cron runs when either matches. If one is *,
 	// only the other applies.
 	if weekdays != "*" {
-		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", names(weekdays), month, time)
+		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", weekdayNames(weekdays), month, time)
 	}
 	if days != "*" || weekdays == "*" {
 		if lines != "" {
@@ -83,7 +83,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 		}
 		lines += fmt.Sprintf("OnCalendar=*-%s-%s %s", month, days, time)
 	}
-	return lines, gap(s), nil
+	return lines, longestInterval(s), nil
 }
 
 // numbers formats the set bits as a comma-separated list, or as * if all bits from low to high are set.
@@ -101,13 +101,13 @@ func numbers(bits uint64, low, high int) string {
 }
 
 // weekdayNames replaces weekday numbers with their names.
-func names(numbers string) string {
+func weekdayNames(numbers string) string {
 	return strings.NewReplacer("00", "Sun", "01", "Mon", "02", "Tue", "03", "Wed", "04", "Thu", "05", "Fri", "06",
 		"Sat").Replace(numbers)
 }
 
 // longestInterval returns the longest interval between two runs of a schedule, sampled over about two weeks.
-func gap(s *cron.SpecSchedule) time.Duration {
+func longestInterval(s *cron.SpecSchedule) time.Duration {
 	begin := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	longest := time.Duration(0)
 	last := s.Next(begin)

@@ -95,8 +95,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 
 // joining reports whether any kubelet needs to obtain its first certificate through TLS bootstrapping.
 func joining(in component.Context) bool {
-	return slices.ContainsFunc(in.Answered(in.Cluster.Nodes()), func(h v1alpha1.Host) bool {
-		return !in.Hosts[h.Name].Kubernetes.Joined && !in.Cluster.Carries(h)
+	return slices.ContainsFunc(in.Reachable(in.Cluster.Nodes()), func(h v1alpha1.Host) bool {
+		return !in.Hosts[h.Name].Kubernetes.Joined && !in.Cluster.RunsStaticPods(h)
 	})
 }
 

@@ -45,8 +45,8 @@ func inventory(c *cluster.Cluster) (string, error) {
 // kubelet can set them itself.
 func nodeOf(h v1alpha1.Host, sans SANs) node {
 	names, addresses := []string{}, []string(nil)
-	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, further(h)) {
-		if sans.Other(h, san) != "" {
+	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, extraSANs(h)) {
+		if sans.ConflictingOwner(h, san) != "" {
 			continue
 		}
 		if a, err := netip.ParseAddr(san); err != nil || san == h.Name {

@@ -33,7 +33,7 @@ func SANsOf(c *cluster.Cluster) SANs {
 	reserve := func(h v1alpha1.Host) { give(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
 	for _, h := range c.Hosts {
 		reserve(h)
-		give(s.listed, h.Name, further(h)...)
+		give(s.listed, h.Name, extraSANs(h)...)
 	}
 	give(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
@@ -54,7 +54,7 @@ func SANsOf(c *cluster.Cluster) SANs {
 func (s SANs) Reserved(san string) bool { return s.reserved[canonical(san)] != "" }
 
 // extraSANs returns the names and addresses of a host other than its name and internal addresses.
-func further(h v1alpha1.Host) []string { return append([]string{h.Address}, h.KubeletSANs...) }
+func extraSANs(h v1alpha1.Host) []string { return append([]string{h.Address}, h.KubeletSANs...) }
 
 // canonical normalizes a SAN, so that spellings which TLS clients treat as equal compare equal.
 func canonical(san string) string {
@@ -66,14 +66,14 @@ func canonical(san string) string {
 
 // ConflictingOwner returns the owner of a name or address that h must not use: another host's name, or "the API". It
 // returns "" if h has the SAN already or may be given it.
-func (s SANs) Other(h v1alpha1.Host, san string) string {
+func (s SANs) ConflictingOwner(h v1alpha1.Host, san string) string {
 	san = canonical(san)
 	switch owner := s.reserved[san]; {
 	case owner == h.Name, owner == theAPI && slices.Contains(h.Roles, v1alpha1.ControlPlane):
 		return ""
 	case owner != "":
 		return owner
-	case slices.ContainsFunc(further(h), func(own string) bool { return canonical(own) == san }):
+	case slices.ContainsFunc(extraSANs(h), func(own string) bool { return canonical(own) == san }):
 		return ""
 	}
 	return s.listed[san]

@@ -24,14 +24,14 @@ const encryptionFile = kubernetesDir + "/encryption.yaml"
 // apiServerPod returns the API server's static Pod, modeled on kubeadm 1.37 (GetStaticPodSpecs in
 // cmd/kubeadm/app/phases/controlplane/manifests.go).
 func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Host, image string) corev1.Pod {
-	asked := staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS, Host: cluster.NodeAddress(h)}
+	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS, Host: cluster.NodeAddress(h)}
 	return staticpod.Pod(corev1.Container{
 		Name: apiServer, Image: image,
 		Command:        staticpod.Command(apiServer, apiServerFlags(c, h), apiServerArgs(c, hosts, h.Name)),
 		Resources:      staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "250m"}),
-		LivenessProbe:  asked.Liveness(c.Health("/livez")),
-		ReadinessProbe: asked.Readiness(c.Health("/readyz")),
-		StartupProbe:   asked.Startup(c.Health("/livez")),
+		LivenessProbe:  endpoint.Liveness(c.Health("/livez")),
+		ReadinessProbe: endpoint.Readiness(c.Health("/readyz")),
+		StartupProbe:   endpoint.Startup(c.Health("/livez")),
 		Ports:          staticpod.Port(int32(c.Cluster.APIServer.Port)),
 	}, apiServerMounts(c, h, hosts[h.Name]),
 		map[string]string{"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": c.APIServer(h)})
@@ -147,7 +147,7 @@ func etcdFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 // etcdServers returns the URL of the local etcd member, as kubeadm does, or the URLs of all members if h has none.
 func etcdServers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	e := c.MainEtcd()
-	if e.Carries(h.Name) {
+	if e.HasHost(h.Name) {
 		return []string{e.LocalURL(h)}
 	}
 	return serversOf(e, h)

@@ -20,7 +20,7 @@ func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 		kubelets = pki.Kubelet
 	}
 	server := pki.Request{CA: pki.Kubernetes, CommonName: "kube-apiserver", Server: true}
-	server.DNSNames, server.Addresses = names(c, h)
+	server.DNSNames, server.Addresses = apiServerSANs(c, h)
 	list := []resource.Resource{certificate(in, "apiserver", server)}
 	for _, client := range []struct{ file, authority, name string }{
 		{"apiserver-kubelet-client", kubelets, "kube-apiserver-kubelet-client"},
@@ -43,7 +43,7 @@ func certificate(in component.Context, file string, r pki.Request) resource.Reso
 // apiServerSANs returns the SANs of the API server's serving certificate. They extend kubeadm's (GetAPIServerAltNames
 // in cmd/kubeadm/app/util/pkiutil), which include only the first Service address and the first node address. The host's
 // SSH address is also included, so that users' kubeconfigs work without further setup.
-func names(c *cluster.Cluster, h v1alpha1.Host) (dns []string, addresses []netip.Addr) {
+func apiServerSANs(c *cluster.Cluster, h v1alpha1.Host) (dns []string, addresses []netip.Addr) {
 	dns = []string{h.Name, "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." +
 		c.Network.DNSDomain}
 	addresses = c.ServiceAddress(1)

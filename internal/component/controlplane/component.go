@@ -44,7 +44,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 			component.LocalTCP(controllerManagerPort, "kube-controller"),
 			component.LocalTCP(schedulerPort, "kube-scheduler")}
 	// clients use a former control plane node's API server until it stops
-	case component.Serves(in.Hosts[h.Name]):
+	case component.HasAPIServer(in.Hosts[h.Name]):
 		return []component.Port{component.TCP(api, "")}
 	}
 	return nil
@@ -56,6 +56,6 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return nil
 	}
-	return []resource.Probe{healthy(controllerManager, c.ControllerManager.ExtraArgs, controllerManagerPort),
-		healthy(scheduler, c.Scheduler.ExtraArgs, schedulerPort)}
+	return []resource.Probe{healthProbe(controllerManager, c.ControllerManager.ExtraArgs, controllerManagerPort),
+		healthProbe(scheduler, c.Scheduler.ExtraArgs, schedulerPort)}
 }

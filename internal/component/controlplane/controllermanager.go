@@ -22,18 +22,18 @@ import (
 )
 
 // defaultSigningDuration is the default of the controller manager's --cluster-signing-duration flag.
-const signedFor = 365 * 24 * time.Hour
+const defaultSigningDuration = 365 * 24 * time.Hour
 
 // controllerManagerPod returns the controller manager's static Pod, modeled on kubeadm 1.37 (GetStaticPodSpecs).
 func controllerManagerPod(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, image string) corev1.Pod {
 	extra := c.ControllerManager.ExtraArgs
-	asked := bound(extra)
+	endpoint := probeEndpoint(extra)
 	return staticpod.Pod(corev1.Container{
 		Name: controllerManager, Image: image,
 		Command:       staticpod.Command(controllerManager, controllerManagerFlags(c), extra),
 		Resources:     staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "200m"}),
-		LivenessProbe: asked.Liveness("/healthz"),
-		StartupProbe:  asked.Startup("/healthz"),
+		LivenessProbe: endpoint.Liveness("/healthz"),
+		StartupProbe:  endpoint.Startup("/healthz"),
 		Ports:         staticpod.Port(controllerManagerPort),
 	}, component.OptionsOf(c, controllerManager).Mounts(c, h,
 		append(trustedCAs(f), keys, kubeconfig(controllerManagerConf))...), nil)
@@ -44,7 +44,7 @@ const controllerManagerPort = 10257
 
 // probeEndpoint returns the endpoint for a component's health checks: loopback, unless the user sets --bind-address
 // (GetControllerManagerProbeAddress in kubeadm).
-func bound(extra map[string]string) staticpod.Endpoint {
+func probeEndpoint(extra map[string]string) staticpod.Endpoint {
 	return staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS,
 		Host: staticpod.Local(cmp.Or(extra["bind-address"], loopback))}
 }
@@ -55,8 +55,8 @@ const loopback = "127.0.0.1"
 const controllers = "*,bootstrapsigner,tokencleaner"
 
 // healthProbe returns a probe that checks a component's /healthz at the address that the kubelet probes.
-func healthy(program string, extra map[string]string, port int) resource.Probe {
-	host := cmp.Or(bound(extra).Host, loopback)
+func healthProbe(program string, extra map[string]string, port int) resource.Probe {
+	host := cmp.Or(probeEndpoint(extra).Host, loopback)
 	url := "https://" + net.JoinHostPort(host, strconv.Itoa(port)) + "/healthz"
 	return systemd.HTTPAnswers{Name: program, URL: url, SelfSigned: true}
 }
@@ -102,7 +102,7 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 	for name, mask := range nodeMasks(c) {
 		flags[name] = strconv.Itoa(mask)
 	}
-	if v := c.CertificateValidity(); v != signedFor { // applies to kubelet certificates
+	if v := c.CertificateValidity(); v != defaultSigningDuration { // applies to kubelet certificates
 		flags["cluster-signing-duration"] = v.String()
 	}
 	if c.CloudProvider != "" {

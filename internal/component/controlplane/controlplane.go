@@ -116,7 +116,7 @@ func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 // provides returns the goals that the API server on h contributes to.
 func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 	list := []plan.Goal{component.APIServer(h.Name), component.APIReady, component.KeysInUse}
-	if !component.Serves(f) {
+	if !component.HasAPIServer(f) {
 		return append(list, component.NewAPIServers)
 	}
 	list = append(list, component.RepointedEvents) // every API server uses all members of the events etcd

@@ -21,9 +21,9 @@ func EncryptionByHand(provider string) bool {
 func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
-		has, there := k.Settings[facts.EncryptionProvider]
+		has, exists := k.Settings[facts.EncryptionProvider]
 		switch {
-		case !there || k.Keys.Knows(encryptionFile, k.Shared[encryptionFile]):
+		case !exists || k.Keys.Knows(encryptionFile, k.Shared[encryptionFile]):
 		case has == "":
 			return []plan.Finding{{Host: h.Name, Blocks: true,
 				Message: fmt.Sprintf("API servers cannot start with %s: it is not an EncryptionConfiguration with "+

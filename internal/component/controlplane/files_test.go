@@ -16,7 +16,7 @@ import (
 )
 
 // withUserFiles returns a cluster with user-supplied files, given as pairs of path and content.
-func bringing(t *testing.T, more string, list ...string) *cluster.Cluster {
+func withUserFiles(t *testing.T, more string, list ...string) *cluster.Cluster {
 	t.Helper()
 	c := load(t, hosts, more)
 	for pair := range slices.Chunk(list, 2) {
@@ -69,7 +69,7 @@ func TestFilesOfFlags(t *testing.T) {
 			"/srv /srv/run* /srvx", "/srv/t /srvx"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			model := bringing(t, "apiServer: "+c.args+"\n", c.files...)
+			model := withUserFiles(t, "apiServer: "+c.args+"\n", c.files...)
 			if got := extraMounts(t, model, apiServer); got != c.mounted {
 				t.Errorf("the API server mounts %q; want %q", got, c.mounted)
 			}
@@ -98,7 +98,7 @@ func TestAChangedFileRestartsItsReader(t *testing.T) {
 	const more = "scheduler: {extraArgs: {config: /s, tls-cert-file: /crt}}\n" +
 		"controllerManager: {extraArgs: {tls-cert-file: /crt}}\n"
 	with := func(nested string) *cluster.Cluster {
-		return bringing(t, more, "/s", "ca: /nested", "/nested", nested, "/crt", "")
+		return withUserFiles(t, more, "/s", "ca: /nested", "/nested", nested, "/crt", "")
 	}
 	for program, want := range map[string]bool{scheduler: true, controllerManager: false, apiServer: false} {
 		if got := manifest(t, with("a"), program) != manifest(t, with("b"), program); got != want {
@@ -149,7 +149,7 @@ func TestAdmission(t *testing.T) {
 func TestAnonymousEverywhereIsWarnedOf(t *testing.T) {
 	for content, warnings := range map[string]int{"jwt: []": 1, "anonymous: {enabled: true}": 1,
 		cluster.AnonymousSection: 0, authenticationConfig: 0} {
-		c := bringing(t, "apiServer: {extraArgs: {authentication-config: /a}}\n", "/a", content)
+		c := withUserFiles(t, "apiServer: {extraArgs: {authentication-config: /a}}\n", "/a", content)
 		if got := Guard(c, nil); len(got) != warnings || warnings > 0 && got[0].Blocks {
 			t.Errorf("%s: %+v", content, got)
 		}

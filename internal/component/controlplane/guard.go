@@ -11,7 +11,7 @@ import (
 )
 
 // immutableSetting describes a setting that is fixed when a cluster is created.
-type fixed struct {
+type immutableSetting struct {
 	setting string // key in facts.Kubernetes.Settings
 	field   string // field in the cluster file
 	want    func(*cluster.Cluster) string
@@ -20,7 +20,7 @@ type fixed struct {
 
 // fixedSettings cannot be changed by restarting components with new flags, because existing objects keep the old
 // values.
-var fixedSettings = []fixed{
+var fixedSettings = []immutableSetting{
 	{facts.ServiceRanges, "network.serviceRanges", func(c *cluster.Cluster) string {
 		return strings.Join(c.Network.ServiceRanges, ",")
 	},
@@ -44,7 +44,7 @@ var fixedSettings = []fixed{
 func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var problems []plan.Finding
 	for _, f := range fixedSettings {
-		if has, on := others(c, hosts, f.setting, f.want(c)); has != "" {
+		if has, on := conflictingValue(c, hosts, f.setting, f.want(c)); has != "" {
 			problems = append(problems, unchangeable(f.field, has, on, f.want(c), f.why))
 		}
 	}
@@ -66,12 +66,12 @@ func unchangeable(field, has, on, want, why string) plan.Finding {
 
 // conflictingValue returns the current value of a setting and a control plane node that has it. It returns empty
 // strings if any control plane node has the wanted value, or if none has the setting.
-func others(c *cluster.Cluster, hosts map[string]facts.Host, setting, want string) (has, on string) {
+func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, want string) (has, on string) {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
-		value, there := k.Settings[setting]
+		value, exists := k.Settings[setting]
 		switch {
-		case !there || !k.Formed:
+		case !exists || !k.Formed:
 		case value == want:
 			return "", ""
 		case has == "":

@@ -25,7 +25,7 @@ func kubeconfig(name string) staticpod.Mount {
 
 // caSymlinkDirs lists, by package manager, the directories that symlinks in /etc/ssl/certs point into. kubeadm mounts
 // whichever of them exist (cmd/kubeadm/app/phases/controlplane/volumes.go).
-var linked = map[string][]string{
+var caSymlinkDirs = map[string][]string{
 	"apt": {"/etc/ca-certificates", "/usr/share/ca-certificates", "/usr/local/share/ca-certificates"},
 	"dnf": {"/etc/pki/ca-trust", "/etc/pki/tls/certs"},
 }
@@ -33,7 +33,7 @@ var linked = map[string][]string{
 // trustedCAs returns the mounts for the host's CA trust store.
 func trustedCAs(f facts.Host) []staticpod.Mount {
 	mounts := []staticpod.Mount{{Name: "ca-certs", Path: "/etc/ssl/certs", Type: corev1.HostPathDirectoryOrCreate}}
-	for _, dir := range linked[f.Packages] {
+	for _, dir := range caSymlinkDirs[f.Packages] {
 		mounts = append(mounts, staticpod.Mount{Name: strings.ReplaceAll(dir, "/", "-")[1:], Path: dir,
 			Type: corev1.HostPathDirectoryOrCreate})
 	}

@@ -27,12 +27,12 @@ func Programs(c *cluster.Cluster) map[string]Program {
 		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
 		return component.OptionsOf(c, program).Mounts(c, h, append(kubeadms, own...)...)[len(kubeadms):]
 	}
-	flags := besides(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
+	flags := withExtendedLists(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
 	flags[pluginsFlag] = admissionPlugins(c) // kubeadm enables fewer plugins
 	return map[string]Program{
 		apiServer: {flags, mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...)},
 		controllerManager: {
-			besides(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
+			withExtendedLists(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
 				c.ControllerManager.ExtraArgs),
 			mounts(controllerManager, append(trustedCAs(facts.Host{}), keys, kubeconfig(controllerManagerConf)))},
 		scheduler: {ownSchedulerFlags(c), mounts(scheduler, []staticpod.Mount{kubeconfig(schedulerConf)})},
@@ -40,7 +40,7 @@ func Programs(c *cluster.Cluster) map[string]Program {
 }
 
 // withExtendedLists adds to flags each list-valued flag that the user also sets, and returns flags.
-func besides(flags, lists, users map[string]string) map[string]string {
+func withExtendedLists(flags, lists, users map[string]string) map[string]string {
 	maps.DeleteFunc(lists, func(name, _ string) bool {
 		_, given := users[name]
 		return !given

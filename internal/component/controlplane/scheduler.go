@@ -18,7 +18,7 @@ const schedulerPort = 10259
 func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod {
 	const conf = kubernetesDir + "/" + schedulerConf
 	extra := c.Scheduler.ExtraArgs
-	asked := bound(extra)
+	endpoint := probeEndpoint(extra)
 	flags := map[string]string{
 		"bind-address": loopback, "leader-elect": "true",
 		"kubeconfig": conf, "authentication-kubeconfig": conf, "authorization-kubeconfig": conf,
@@ -28,9 +28,9 @@ func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod 
 		Name: scheduler, Image: image,
 		Command:        staticpod.Command(scheduler, flags, extra),
 		Resources:      staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "100m"}),
-		LivenessProbe:  asked.Liveness("/livez"),
-		ReadinessProbe: asked.Readiness("/readyz"),
-		StartupProbe:   asked.Startup("/livez"),
+		LivenessProbe:  endpoint.Liveness("/livez"),
+		ReadinessProbe: endpoint.Readiness("/readyz"),
+		StartupProbe:   endpoint.Startup("/livez"),
 		Ports:          staticpod.Port(schedulerPort),
 	}, component.OptionsOf(c, scheduler).Mounts(c, h, kubeconfig(schedulerConf)), nil)
 }

@@ -56,7 +56,7 @@ func clustersOn(c *cluster.Cluster, h v1alpha1.Host) []cluster.EtcdCluster {
 	if !c.HasAnyMember(h) {
 		return nil // fast path for most hosts, which avoids a scan of all other hosts
 	}
-	return slices.DeleteFunc(c.EtcdClusters(), func(e cluster.EtcdCluster) bool { return !e.Carries(h.Name) })
+	return slices.DeleteFunc(c.EtcdClusters(), func(e cluster.EtcdCluster) bool { return !e.HasHost(h.Name) })
 }
 
 // memberPorts returns the client and peer ports, as a single range if they are adjacent. A port of 0 is unknown and is

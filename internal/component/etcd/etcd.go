@@ -86,15 +86,15 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		m := MembersOf(c, e)
 		in := Input{Context: c, Etcd: e, Members: m}
-		list, wrong := stepsOf(in)
-		if len(wrong) == 0 {
+		list, findings := stepsOf(in)
+		if len(findings) == 0 {
 			var free []plan.Step
-			free, wrong = freeSteps(in)
+			free, findings = freeSteps(in)
 			list = append(list, free...)
 		}
-		steps, problems = slices.Concat(steps, m.Steps, list), slices.Concat(problems, m.Problems, wrong)
+		steps, problems = slices.Concat(steps, m.Steps, list), slices.Concat(problems, m.Problems, findings)
 	}
-	return append(steps, endEvents(c)...), problems
+	return append(steps, stopEventsSteps(c)...), problems
 }
 
 // stepsOf returns a step for each member on a reachable host, the steps that write the bootstrap marker on those hosts
@@ -116,7 +116,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
-	for _, h := range in.Answered(in.Etcd.Hosts) {
+	for _, h := range in.Reachable(in.Etcd.Hosts) {
 		s, err := member(in, h, in.Hosts[h.Name], image)
 		if err != nil {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error(),
@@ -131,7 +131,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 	if in.Etcd.Events() {
 		remember = in.Etcd.Hosts
 	}
-	for _, h := range in.Answered(remember) {
+	for _, h := range in.Reachable(remember) {
 		if len(ids) == 0 {
 			break
 		}
@@ -169,7 +169,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(), Outages: in.outages(h.Name),
 		Resources: component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
-		Ensures:   []resource.Probe{runs, answers(in.Etcd, h)},
+		Ensures:   []resource.Probe{runs, readyProbe(in.Etcd, h)},
 		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
 			component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
 		Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse},

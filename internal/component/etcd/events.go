@@ -45,7 +45,7 @@ func MoveEvents(c component.Context) []plan.Finding {
 // a second one.
 func UnreachableEvents(c component.Context) []plan.Finding {
 	e := c.Cluster.EventsEtcd()
-	if slices.ContainsFunc(slices.Collect(maps.Values(c.Every())), func(f facts.Host) bool {
+	if slices.ContainsFunc(slices.Collect(maps.Values(c.AllFacts())), func(f facts.Host) bool {
 		return f.Kubernetes.EventsFormed
 	}) {
 		return nil
@@ -53,10 +53,10 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 	var findings []plan.Finding
 	for _, former := range c.Cluster.CoreHosts() {
 		_, answered := c.Hosts[former.Name]
-		if answered || e.Carries(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
+		if answered || e.HasHost(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
 			continue
 		}
-		for _, h := range c.Answered(e.Hosts) {
+		for _, h := range c.Reachable(e.Hosts) {
 			findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "cannot add a member of the events etcd: that etcd cluster runs on " + former.Name +
 					", which is unreachable",
@@ -77,11 +77,11 @@ func usedForEvents(c component.Context, url string) bool {
 // stopEventsSteps returns the steps that stop the events etcd members on hosts that should no longer run one. Each step
 // waits until the member has been removed from its cluster and no API server uses it. The member's remaining files are
 // then removed.
-func endEvents(c component.Context) []plan.Step {
+func stopEventsSteps(c component.Context) []plan.Step {
 	e := c.Cluster.EventsEtcd()
 	var list []plan.Step
 	for _, name := range slices.Sorted(maps.Keys(c.Hosts)) {
-		if e.Carries(name) || c.Hosts[name].Kubernetes.Manifests[e.Name+".yaml"] == "" {
+		if e.HasHost(name) || c.Hosts[name].Kubernetes.Manifests[e.Name+".yaml"] == "" {
 			continue
 		}
 		list = append(list, plan.Step{

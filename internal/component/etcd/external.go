@@ -111,7 +111,7 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			},
 			Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}},
 		}
-		if x.lives() {
+		if x.bootstrapped() {
 			// a running API server reloads the credentials for each connection, so change one host at a time
 			s.Group = cluster.GroupOf(h)
 		}
@@ -136,7 +136,7 @@ one, and no members are made in its place.
 func (x External) wanted() bool { return x.Cluster != nil && x.Cluster.Etcd.External.Wanted() }
 
 // bootstrapped reports whether any reachable host has recorded that the cluster was bootstrapped.
-func (x External) lives() bool {
+func (x External) bootstrapped() bool {
 	for _, f := range x.Hosts {
 		if f.Kubernetes.Formed {
 			return true
@@ -146,7 +146,7 @@ func (x External) lives() bool {
 }
 
 // recordedIDs returns the sorted etcd cluster IDs that hosts have recorded. There is normally exactly one.
-func (x External) remembered() []string {
+func (x External) recordedIDs() []string {
 	ids := map[string]bool{}
 	for _, f := range x.Hosts {
 		if id := f.Kubernetes.External; id != "" {
@@ -169,7 +169,7 @@ func (x External) id() string {
 			return ""
 		}
 	}
-	if known := x.remembered(); id == "" && len(known) == 1 {
+	if known := x.recordedIDs(); id == "" && len(known) == 1 {
 		return known[0]
 	}
 	return id
@@ -219,10 +219,10 @@ func (x External) Problems() []plan.Finding {
 		return nil
 	}
 	p := externalProblems{External: x}
-	p.ways()
-	p.which()
-	p.health()
-	p.content()
+	p.checkConnectivity()
+	p.checkClusterID()
+	p.checkHealth()
+	p.checkContent()
 	return p.list
 }
 
@@ -232,7 +232,7 @@ type externalProblems struct {
 	list []plan.Finding
 }
 
-func (p *externalProblems) say(blocks bool, remedy, format string, values ...any) {
+func (p *externalProblems) add(blocks bool, remedy, format string, values ...any) {
 	one := plan.Finding{Blocks: blocks, Careful: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
 	if !slices.ContainsFunc(p.list, func(o plan.Finding) bool { return o.Message == one.Message }) {
 		p.list = append(p.list, one)
@@ -241,7 +241,7 @@ func (p *externalProblems) say(blocks bool, remedy, format string, values ...any
 
 // apiServerConfigured reports whether an API server is already configured with the prefix and an endpoint from the
 // cluster file. If so, the data in etcd may belong to this cluster.
-func (p *externalProblems) begun() bool {
+func (p *externalProblems) apiServerConfigured() bool {
 	e := p.Cluster.Etcd.External
 	for _, f := range p.Hosts {
 		of := f.Kubernetes.Settings
@@ -256,7 +256,7 @@ func (p *externalProblems) begun() bool {
 // checkConnectivity checks the connection from each control plane node to each endpoint in the cluster file. API
 // servers keep working with the endpoints that respond, but a new endpoint must respond before they are configured with
 // it.
-func (p *externalProblems) ways() {
+func (p *externalProblems) checkConnectivity() {
 	now, tells := serversNow(p.Hosts), map[string]bool{}
 	for _, s := range p.servers() {
 		tells[s.URL] = s.Cluster != ""
@@ -278,24 +278,24 @@ func (p *externalProblems) ways() {
 		otherwise := slices.ContainsFunc(p.Found[name].Machine, func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
 		case healthy == 0 && otherwise: // the new credentials would disconnect its API server
-			p.say(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
+			p.add(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
 				"external etcd: %s can connect with its installed credentials, but not with those in the cluster "+
 					"file: %s", name,
 				strings.Join(append(why, unknown...), "; "))
 		case healthy == 0: // its API server would not start
-			p.say(!p.lives() || len(unknown) > 0,
+			p.add(!p.bootstrapped() || len(unknown) > 0,
 				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
 					"credentials in etcd.external are correct", "external etcd: no member is reachable from %s: %s",
 				name,
 				strings.Join(append(why, unknown...), "; "))
 		case len(unknown) > 0:
-			p.say(true, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
+			p.add(true, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
 				"different etcd cluster",
 				"external etcd: a new endpoint must respond before API servers can use it; from %s: %s", name,
 				strings.Join(unknown, "; "))
 		}
 		if healthy > 0 && len(why) > 0 {
-			p.say(false, "Restore the unreachable members; until then, API servers use the others",
+			p.add(false, "Restore the unreachable members; until then, API servers use the others",
 				"external etcd: some members are unreachable from %s: %s", name, strings.Join(why, "; "))
 		}
 	}
@@ -303,23 +303,23 @@ func (p *externalProblems) ways() {
 
 // checkClusterID checks that all endpoints belong to one etcd cluster, and that it is the one this cluster has been
 // using.
-func (p *externalProblems) which() {
-	if apart := etcd.Apart(p.servers()); len(apart) > 0 {
+func (p *externalProblems) checkClusterID() {
+	if apart := etcd.DistinctClusters(p.servers()); len(apart) > 0 {
 		var sides []string
 		for _, urls := range apart {
 			sides = append(sides, strings.Join(urls, ", "))
 		}
 		remedy := "List only members of one etcd cluster"
-		if p.lives() {
+		if p.bootstrapped() {
 			remedy = "List only members of the etcd cluster that holds this cluster's data; API servers " +
 				"currently use " +
 				strings.Join(serversNow(p.Hosts), ", ")
 		}
-		p.say(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s", strings.Join(sides,
+		p.add(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s", strings.Join(sides,
 			" and "))
 		return
 	}
-	known := p.remembered()
+	known := p.recordedIDs()
 	for _, s := range p.servers() {
 		if s.Cluster == "" || len(known) == 0 || slices.Contains(known, s.Cluster) {
 			continue
@@ -337,22 +337,22 @@ func (p *externalProblems) which() {
 }
 
 // checkHealth checks the version and alarms of each member that responded.
-func (p *externalProblems) health() {
+func (p *externalProblems) checkHealth() {
 	for _, s := range p.servers() {
 		if s.Version != "" && semver.Compare("v"+s.Version, "v"+oldestExternal) < 0 {
-			p.say(!p.lives(), "Upgrade etcd", "external etcd: %s runs version %s, but Kubernetes requires %s or newer",
+			p.add(!p.bootstrapped(), "Upgrade etcd", "external etcd: %s runs version %s, but Kubernetes requires %s or newer",
 				s.URL,
 				s.Version, oldestExternal)
 		}
 		for _, a := range s.Alarms {
-			p.say(!p.lives(), ExternalRemedy(p.Cluster.Etcd.External, s.Alarms),
+			p.add(!p.bootstrapped(), ExternalRemedy(p.Cluster.Etcd.External, s.Alarms),
 				"external etcd: the %s alarm is active", a)
 		}
 	}
 }
 
 // checkContent checks that the prefix holds data if the cluster exists, and is empty if the cluster is new.
-func (p *externalProblems) content() {
+func (p *externalProblems) checkContent() {
 	e := p.Cluster.Etcd.External
 	asked, holds := false, int64(0)
 	for _, s := range p.servers() {
@@ -362,16 +362,16 @@ func (p *externalProblems) content() {
 	}
 	switch {
 	case !asked:
-	case p.lives() && holds == 0:
-		p.say(true, "Check that this is the cluster's original etcd and that its data is intact",
+	case p.bootstrapped() && holds == 0:
+		p.add(true, "Check that this is the cluster's original etcd and that its data is intact",
 			"external etcd: there are no keys under %s, but the cluster already exists", e.Prefix)
-	case p.lives() || p.begun() || holds == 0:
+	case p.bootstrapped() || p.apiServerConfigured() || holds == 0:
 	case len(p.Unreachable) > 0:
-		p.say(true, "Bring the unreachable control plane nodes back online and run the command again",
+		p.add(true, "Bring the unreachable control plane nodes back online and run the command again",
 			"external etcd: cannot tell whether the %d objects under %s belong to this cluster: %s unreachable",
-			holds, e.Prefix, do(p.Unreachable))
+			holds, e.Prefix, subjectIs(p.Unreachable))
 	default:
-		p.say(true,
+		p.add(true,
 			"Choose a different etcd.external.prefix or a different etcd. If the data is no longer needed, delete "+
 				"it with \"etcdctl del --prefix "+
 				e.Prefix+"/\"",

@@ -21,7 +21,7 @@ const (
 )
 
 // externalEtcdCluster returns a cluster with two control plane nodes, a worker and an external etcd.
-func usersEtcd() *cluster.Cluster {
+func externalEtcdCluster() *cluster.Cluster {
 	return &cluster.Cluster{
 		Cluster: &v1alpha1.Cluster{
 			Etcd: v1alpha1.EtcdOptions{External: v1alpha1.ExternalEtcd{Endpoints: []string{urlA, urlB},
@@ -38,7 +38,7 @@ func usersEtcd() *cluster.Cluster {
 }
 
 func TestExternalSteps(t *testing.T) {
-	c := usersEtcd()
+	c := externalEtcdCluster()
 	for name, x := range map[string]External{
 		"new": {Cluster: c, Hosts: map[string]facts.Host{"cp1": {}, "cp2": {}, "w1": {}},
 			Found: map[string]ExternalFound{"cp1": {File: []etcd.Server{{URL: urlA, Cluster: "1"}, {URL: urlB}}}}},
@@ -88,12 +88,12 @@ func TestExternalGuard(t *testing.T) {
 		has     facts.Kubernetes
 		want    string
 	}{
-		"new":                        {usersEtcd(), facts.Kubernetes{}, ""},
-		"lives":                      {usersEtcd(), facts.Kubernetes{Formed: true, External: "1"}, ""},
-		"managed etcd, bootstrapped": {usersEtcd(), facts.Kubernetes{Formed: true}, "cannot be added"},
-		"managed etcd, partly bootstrapped": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true},
+		"new":                        {externalEtcdCluster(), facts.Kubernetes{}, ""},
+		"lives":                      {externalEtcdCluster(), facts.Kubernetes{Formed: true, External: "1"}, ""},
+		"managed etcd, bootstrapped": {externalEtcdCluster(), facts.Kubernetes{Formed: true}, "cannot be added"},
+		"managed etcd, partly bootstrapped": {externalEtcdCluster(), facts.Kubernetes{Etcd: facts.Etcd{Data: true},
 			Manifests: map[string]string{"etcd.yaml": "image"}}, "cannot be added"},
-		"external member on the same host": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true}}, ""},
+		"external member on the same host": {externalEtcdCluster(), facts.Kubernetes{Etcd: facts.Etcd{Data: true}}, ""},
 		"own":                              {own, facts.Kubernetes{Formed: true}, ""},
 		"etcd.external removed":            {own, facts.Kubernetes{Formed: true, External: "1"}, "cannot be removed"},
 	} {
@@ -182,7 +182,7 @@ func TestExternalProblems(t *testing.T) {
 			[]string{"!cp1 can connect with its installed credentials, but not with those in the cluster file"}},
 		"no observations": {lives, nil, nil},
 	} {
-		x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.has}, "cp2": {}},
+		x := External{Cluster: externalEtcdCluster(), Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.has}, "cp2": {}},
 			Found: c.found}
 		var got []string
 		for _, p := range x.Problems() {
@@ -211,7 +211,7 @@ func TestExternalProblems(t *testing.T) {
 	}
 
 	// An unreachable control plane node may have the record that the data belongs to this cluster.
-	x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp2": {}}, Unreachable: []string{"cp1"},
+	x := External{Cluster: externalEtcdCluster(), Hosts: map[string]facts.Host{"cp2": {}}, Unreachable: []string{"cp1"},
 		Found: map[string]ExternalFound{"cp2": {File: all("1", 7)}}}
 	if got := x.Problems(); len(got) != 1 || !got[0].Blocks || strings.Contains(got[0].Remedy, "del") ||
 		!strings.Contains(got[0].Message, "belong to this cluster: cp1 is unreachable") {
@@ -225,7 +225,7 @@ func TestExternalQuestions(t *testing.T) {
 	hosts := map[string]facts.Host{"cp1": {},
 		"cp2": {Kubernetes: facts.Kubernetes{External: "1", Settings: map[string]string{facts.EtcdServers: urlB + "," +
 			urlC}}}}
-	file, machine := ExternalQuestions(usersEtcd(), hosts, "cp2")
+	file, machine := ExternalQuestions(externalEtcdCluster(), hosts, "cp2")
 	if want := []string{urlA, urlB, urlC}; !slices.Equal(file.Endpoints, want) || machine == nil ||
 		!slices.Equal(machine.Endpoints, want) {
 		t.Errorf("got endpoints %q and host report %+v; want %q", file.Endpoints, machine, want)
@@ -234,7 +234,7 @@ func TestExternalQuestions(t *testing.T) {
 		file.ID() == machine.ID() {
 		t.Error("the two reports must differ in credentials and ID")
 	}
-	if _, machine := ExternalQuestions(usersEtcd(), hosts, "cp1"); machine != nil {
+	if _, machine := ExternalQuestions(externalEtcdCluster(), hosts, "cp1"); machine != nil {
 		t.Error("a new control plane node has no installed credentials, but got a report that uses them")
 	}
 }

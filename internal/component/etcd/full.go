@@ -25,12 +25,12 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if !in.full() {
 		return nil, nil
 	}
-	say := func(message, remedy string) []plan.Finding {
+	warn := func(message, remedy string) []plan.Finding {
 		return []plan.Finding{{Careful: true, Kind: plan.KindFull, Remedy: remedy,
 			Message: in.Etcd.Name + " is full and rejects writes (alarm NOSPACE)" + message}}
 	}
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {
-		return nil, say("; it also has a CORRUPT alarm, so Kubewright does not change it", CorruptRemedy)
+		return nil, warn("; it also has a CORRUPT alarm, so Kubewright does not change it", CorruptRemedy)
 	}
 	var unreachable []string
 	var started []plan.StepID
@@ -41,7 +41,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		started = append(started, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
 	}
 	if len(unreachable) > 0 {
-		return nil, say(fmt.Sprintf("; space cannot be freed while %s unreachable", verb(unreachable, "is", "are")),
+		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", subjectWithVerb(unreachable, "is", "are")),
 			"Bring the unreachable hosts back online or, if they are permanently lost, remove them from the "+
 				"cluster file")
 	}
@@ -50,14 +50,14 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil // the members' steps report the error
 	}
 	var steps []plan.Step
-	last, hosts := []plan.Condition{plan.After(started...)}, in.Every()
+	last, hosts := []plan.Condition{plan.After(started...)}, in.AllFacts()
 	for _, name := range in.Members.voters {
 		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"}, Requires: last,
 			Outages: in.outages(name)}
 		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
 			DataDir: is.DataDir}
-		if in.Etcd.Carries(name) { // members that are being removed keep their current settings
+		if in.Etcd.HasHost(name) { // members that are being removed keep their current settings
 			member.Report, member.Quota, s.Group = Report(in.Etcd, *in.Cluster.Host(name)), quota.Value(), in.group()
 		}
 		s.Resources = []resource.Resource{member}
@@ -69,6 +69,6 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}
 	}
-	return append(steps, disarm), say(": members close to etcd.quota will be compacted and defragmented one at a "+
+	return append(steps, disarm), warn(": members close to etcd.quota will be compacted and defragmented one at a "+
 		"time, the leader last, and the alarm will then be disarmed. Clients with watches may have to relist", "")
 }

@@ -25,12 +25,12 @@ import (
 // loses.
 func Guard(c *cluster.Cluster, e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Finding {
 	g := guard{cluster: c, etcd: e, members: e.Hosts, hosts: hosts}
-	return told(e, g.problems())
+	return withClusterPrefix(e, g.problems())
 }
 
 // withClusterPrefix prefixes the messages of findings about the events etcd, to distinguish them from findings about
 // the main etcd.
-func told(e cluster.EtcdCluster, problems []plan.Finding) []plan.Finding {
+func withClusterPrefix(e cluster.EtcdCluster, problems []plan.Finding) []plan.Finding {
 	if e.Events() {
 		for i := range problems {
 			problems[i].Message = "events etcd: " + problems[i].Message
@@ -41,22 +41,22 @@ func told(e cluster.EtcdCluster, problems []plan.Finding) []plan.Finding {
 
 func (g guard) problems() []plan.Finding {
 	if g.formed() {
-		return g.runningHosts()
+		return g.checkBootstrapped()
 	}
-	if problems := g.unknown(); len(problems) > 0 {
+	if problems := g.checkAllReachable(); len(problems) > 0 {
 		return problems
 	}
 	if len(g.withData()) == 0 {
-		return g.foreign()
+		return g.checkForeignManifests()
 	}
 	if !g.hasCA() {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("%s etcd data, but no reachable host has a cluster CA",
-				have(g.withData())),
+				subjectHas(g.withData())),
 			Remedy: "The data belongs to a damaged cluster or to a different one. Restore /etc/kubernetes/pki on a " +
 				"control plane node, or move the data away if it is no longer needed"}}
 	}
-	return g.begun()
+	return g.checkInterruptedBootstrap()
 }
 
 // guard holds the inputs of Guard.
@@ -116,18 +116,18 @@ func (g guard) initial() []string {
 
 // checkBootstrapped returns the findings for a cluster that has been bootstrapped. A member without data must join the
 // existing members, and can do so only while they have quorum.
-func (g guard) runningHosts() []plan.Finding {
+func (g guard) checkBootstrapped() []plan.Finding {
 	in := MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts}
 	problems := append(g.ports(), splitBrain(in)...)
 	changeHost, _ := changeHost(in)
-	if changeHost == "" && g.elsewhere() != "" {
+	if changeHost == "" && g.removedHostWithQuorum() != "" {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
 				"etcd runs on %s, which was removed from the cluster file, and no host in the file has a member "+
-					"with quorum", g.elsewhere()),
+					"with quorum", g.removedHostWithQuorum()),
 			Remedy: "Keep at least one current etcd member in the cluster file until the new members have joined"}}
 	}
-	for _, name := range g.places() {
+	for _, name := range g.candidateHosts() {
 		if e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name); g.movesData(e) {
 			problems = append(problems, plan.Finding{Host: name, Blocks: true,
 				Message: fmt.Sprintf(
@@ -147,11 +147,11 @@ func (g guard) runningHosts() []plan.Finding {
 				Message: "the etcd member has lost its data, and no reachable member has quorum: starting it with " +
 					"an empty data directory would form a second cluster",
 				Remedy: "Restore the quorum of the other members first; this member is then removed and rejoins" +
-					g.orRecover()})
+					g.recoverHint()})
 		default:
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "cannot add an etcd member: no reachable member has quorum",
-				Remedy:  "Restore the quorum of the other members first" + g.orRecover()})
+				Remedy:  "Restore the quorum of the other members first" + g.recoverHint()})
 		}
 	}
 	return problems
@@ -159,13 +159,13 @@ func (g guard) runningHosts() []plan.Finding {
 
 // candidateHosts returns all hosts that may have a member: the etcd hosts in the order of the cluster file, followed by
 // all other reachable hosts sorted by name, because members may be moving off those.
-func (g guard) places() []string {
+func (g guard) candidateHosts() []string {
 	var list []string
 	for _, h := range g.members {
 		list = append(list, h.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
-		if !g.etcd.Carries(name) {
+		if !g.etcd.HasHost(name) {
 			list = append(list, name)
 		}
 	}
@@ -192,7 +192,7 @@ func (g guard) ports() []plan.Finding {
 		{"peerPort", g.etcd.PeerPort, func(e facts.Etcd) string { return e.PeerURL }},
 	} {
 		has, on, same := "", "", false
-		for _, name := range g.places() {
+		for _, name := range g.candidateHosts() {
 			e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name)
 			is := portOf(p.is(e))
 			same = same || is == strconv.Itoa(p.want)
@@ -225,20 +225,20 @@ func portOf(address string) string {
 
 // recoverHint returns a sentence that suggests "etcd recover" from a reachable host with usable member data, for the
 // case that the other members are permanently lost. It returns "" if there is no such host.
-func (g guard) orRecover() string {
+func (g guard) recoverHint() string {
 	for _, h := range g.members {
 		if e := g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name); e.Log && !e.Learner && !e.RolledBack {
 			return fmt.Sprintf(
 				". If they are permanently lost, \"kubewright etcd recover%s --from %s\" rebuilds etcd from the "+
 					"data on %s",
-				recovers(g.etcd), h.Name, h.Name)
+				recoverFlag(g.etcd), h.Name, h.Name)
 		}
 	}
 	return ""
 }
 
 // recoverFlag returns the flag of "etcd recover" that selects e, with a leading space, or "" for the main etcd.
-func recovers(e cluster.EtcdCluster) string {
+func recoverFlag(e cluster.EtcdCluster) string {
 	if e.Events() {
 		return " --events"
 	}
@@ -247,7 +247,7 @@ func recovers(e cluster.EtcdCluster) string {
 
 // removedHostWithQuorum returns a host that was removed from the cluster file and runs a member with quorum, or "" if
 // there is none.
-func (g guard) elsewhere() string {
+func (g guard) removedHostWithQuorum() string {
 	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
 		if g.cluster.Host(name) == nil && g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name).Quorum {
 			return name
@@ -257,7 +257,7 @@ func (g guard) elsewhere() string {
 }
 
 // checkAllReachable blocks the bootstrap of a new cluster unless the hosts of all members are reachable.
-func (g guard) unknown() []plan.Finding {
+func (g guard) checkAllReachable() []plan.Finding {
 	var unreachable []string
 	for _, h := range g.members {
 		if _, answered := g.hosts[h.Name]; !answered {
@@ -270,13 +270,13 @@ func (g guard) unknown() []plan.Finding {
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"cannot bootstrap etcd: %s unreachable, and may already hold the data of an existing cluster",
-			do(unreachable)),
+			subjectIs(unreachable)),
 		Remedy: "Make all etcd hosts reachable, or remove the unreachable ones from the cluster file"}}
 }
 
 // checkForeignManifests blocks the bootstrap if no member has data and an etcd host has static Pod manifests that
 // Kubewright did not write.
-func (g guard) foreign() []plan.Finding {
+func (g guard) checkForeignManifests() []plan.Finding {
 	if g.hasCA() || g.etcd.Events() { // the main etcd's guard reports this
 		return nil // Kubewright wrote them: it installs CAs before manifests
 	}
@@ -296,7 +296,7 @@ func (g guard) foreign() []plan.Finding {
 }
 
 // checkInterruptedBootstrap ensures that an interrupted bootstrap resumes with the members that it started with.
-func (g guard) begun() []plan.Finding {
+func (g guard) checkInterruptedBootstrap() []plan.Finding {
 	var now []string
 	for _, h := range g.members {
 		now = append(now, h.Name)
@@ -309,22 +309,22 @@ func (g guard) begun() []plan.Finding {
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"an unfinished bootstrap started etcd on %s, but the cluster file now puts etcd on %s",
-			and(first), and(now)),
+			joinWithAnd(first), joinWithAnd(now)),
 		Remedy: "Restore the original etcd hosts in the cluster file until the cluster is bootstrapped, or start " +
 			"over with \"kubewright reset\""}}
 }
 
-func have(names []string) string { return verb(names, "has", "have") }
-func do(names []string) string   { return verb(names, "is", "are") }
+func subjectHas(names []string) string { return subjectWithVerb(names, "has", "have") }
+func subjectIs(names []string) string  { return subjectWithVerb(names, "is", "are") }
 
-func verb(names []string, one, more string) string {
+func subjectWithVerb(names []string, one, more string) string {
 	if len(names) == 1 {
 		return names[0] + " " + one
 	}
-	return and(names) + " " + more
+	return joinWithAnd(names) + " " + more
 }
 
-func and(names []string) string {
+func joinWithAnd(names []string) string {
 	last := len(names) - 1
 	if last == 0 {
 		return names[0]

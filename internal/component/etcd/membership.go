@@ -47,7 +47,7 @@ func InOrder(c component.Context) []facts.Leaver {
 
 // MembersOf plans the membership changes of one etcd cluster.
 func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
-	in := MembershipInput{Cluster: c.Cluster, Etcd: e, Hosts: c.Every()}
+	in := MembershipInput{Cluster: c.Cluster, Etcd: e, Hosts: c.AllFacts()}
 	for _, l := range c.Leaving {
 		in.Left = append(in.Left, l.Name)
 	}
@@ -78,12 +78,12 @@ func Members(in MembershipInput) Membership {
 	m.replaced = map[string]string{}
 	m.changeHost, m.listed = changeHost(in)
 	if m.changeHost == "" {
-		m.Problems = told(m.Etcd, staleWarnings(in))
+		m.Problems = withClusterPrefix(m.Etcd, staleWarnings(in))
 		return m.Membership
 	}
 	m.alarms, m.voters = in.Hosts[m.changeHost].Kubernetes.EtcdOf(in.Etcd.Name).Alarms, m.votingHosts()
 	m.plan()
-	m.Problems = told(m.Etcd, m.Problems)
+	m.Problems = withClusterPrefix(m.Etcd, m.Problems)
 	return m.Membership
 }
 
@@ -128,7 +128,7 @@ func (m *membership) votingHosts() []string {
 
 // listedMember returns the member of h from the member list. It matches by peer URL or, failing that, by name, which a
 // member has only after its first start.
-func (m *membership) found(h v1alpha1.Host) (facts.EtcdMember, bool) {
+func (m *membership) listedMember(h v1alpha1.Host) (facts.EtcdMember, bool) {
 	for _, is := range m.listed {
 		if slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
 			return is, true
@@ -143,7 +143,7 @@ func (m *membership) found(h v1alpha1.Host) (facts.EtcdMember, bool) {
 }
 
 // isHealthy reports whether a listed member responds and has quorum, according to its host's facts.
-func (m *membership) answers(is facts.EtcdMember) bool {
+func (m *membership) isHealthy(is facts.EtcdMember) bool {
 	for _, f := range m.Hosts {
 		if e := f.Kubernetes.EtcdOf(m.Etcd.Name); e.ID == is.ID {
 			return e.Quorum
@@ -161,7 +161,7 @@ func (m *membership) plan() {
 	staying := map[string]bool{} // IDs of the members that are kept
 	blocked := m.planStale()
 	for _, h := range m.Etcd.Hosts {
-		is, listed := m.found(h)
+		is, listed := m.listedMember(h)
 		f, answered := m.Hosts[h.Name]
 		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
 		_, stale := m.stale[h.Name]
@@ -204,7 +204,7 @@ func (m *membership) plan() {
 			continue
 		}
 		c := change{v1alpha1.Host{Name: name}, is}
-		if m.answers(is) && !is.Learner {
+		if m.isHealthy(is) && !is.Learner {
 			live = append(live, c)
 		} else {
 			dead = append(dead, c)
@@ -217,37 +217,37 @@ func (m *membership) plan() {
 
 	path := m.path()
 	for _, c := range dead {
-		m.leaves(c.host.Name, c.member)
-		path.leaves(c.member, false)
+		m.removeMember(c.host.Name, c.member)
+		path.removeMember(c.member, false)
 	}
 	var later []change
 	for _, c := range moved {
 		// A peer URL update disconnects the member briefly. If that would break quorum and new members are being added,
 		// add them first.
-		if _, _, enough := m.enoughWithout(c.host.Name); !enough && len(learners)+len(fresh) > 0 {
+		if _, _, enough := m.quorumWithout(c.host.Name); !enough && len(learners)+len(fresh) > 0 {
 			later = append(later, c)
 			continue
 		}
-		m.moves(c.host)
+		m.updatePeerURL(c.host)
 	}
 	for _, c := range learners {
-		m.comes(c.host)
-		path.comes()
+		m.addMember(c.host)
+		path.addVoter()
 	}
 	if len(fresh) > 0 {
 		// Only the first new member has to wait: each promotion adds a healthy voter for the next.
 		m.last = slices.Concat(m.last, m.enoughToAdd(path))
 	}
 	for _, c := range fresh {
-		m.comes(c.host)
-		path.comes()
+		m.addMember(c.host)
+		path.addVoter()
 	}
 	for _, c := range later {
-		m.moves(c.host)
+		m.updatePeerURL(c.host)
 	}
 	for _, c := range live {
-		m.leaves(c.host.Name, c.member, m.unasked(c.host.Name)...)
-		path.leaves(c.member, true)
+		m.removeMember(c.host.Name, c.member, m.removalPrerequisites(c.host.Name)...)
+		path.removeMember(c.member, true)
 	}
 	m.Problems = append(m.Problems, path.problems(m.Etcd)...)
 }
@@ -288,7 +288,7 @@ func (m *membership) nameOf(is facts.EtcdMember) string {
 func (m *membership) servers() []string {
 	list := []string{m.Etcd.LocalURL(*m.Cluster.Host(m.changeHost))}
 	for _, h := range m.Etcd.Hosts {
-		if _, listed := m.found(h); listed && h.Name != m.changeHost {
+		if _, listed := m.listedMember(h); listed && h.Name != m.changeHost {
 			list = append(list, m.Etcd.ClientURL(h))
 		}
 	}
@@ -306,17 +306,17 @@ func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
 // removalPrerequisites returns the goals that ensure no API server still uses the healthy member on host. The removal
 // of an unresponsive member does not wait for them: its local API server has nothing to lose, and must not delay the
 // members that replace it.
-func (m *membership) unasked(host string) []plan.Goal {
+func (m *membership) removalPrerequisites(host string) []plan.Goal {
 	switch {
 	case m.Etcd.Events(): // every API server uses all members of the events etcd
 		return []plan.Goal{component.RepointedEvents}
-	case m.Etcd.Carries(host):
+	case m.Etcd.HasHost(host):
 		return []plan.Goal{component.Repointed}
 	}
 	return []plan.Goal{component.Repointed, component.APIServerGone(host)}
 }
 
-func (m *membership) leaves(host string, is facts.EtcdMember, needs ...plan.Goal) {
+func (m *membership) removeMember(host string, is facts.EtcdMember, needs ...plan.Goal) {
 	s := plan.Step{Needs: needs, Provides: []plan.Goal{component.MemberRemoved(m.Etcd, host)}}
 	if m.Cluster.Host(host) == nil {
 		s.Leaves = host
@@ -330,13 +330,13 @@ func (m *membership) leaves(host string, is facts.EtcdMember, needs ...plan.Goal
 	m.listed = slices.DeleteFunc(slices.Clone(m.listed), func(other facts.EtcdMember) bool { return other.ID == is.ID })
 }
 
-func (m *membership) moves(h v1alpha1.Host) {
-	requires, unreachable, _ := m.enoughWithout(h.Name)
+func (m *membership) updatePeerURL(h v1alpha1.Host) {
+	requires, unreachable, _ := m.quorumWithout(h.Name)
 	if len(unreachable) > 0 {
 		m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Blocks: true,
 			Message: fmt.Sprintf(
 				"cannot change the etcd member's peer URL: etcd would lose quorum during the change, because %s "+
-					"unreachable", do(unreachable)),
+					"unreachable", subjectIs(unreachable)),
 			Remedy: "Bring the unreachable hosts back online or, if they are permanently lost, first remove them " +
 				"from the cluster file"})
 		return
@@ -362,7 +362,7 @@ func (m *membership) relist(h v1alpha1.Host) {
 // restart of the previously updated member and, if the other healthy members are not a quorum, the repair of all
 // unhealthy ones. unreachable lists the members that are needed but cannot be waited for. enough reports whether the
 // other members form a quorum once the unhealthy ones are repaired.
-func (m *membership) enoughWithout(host string) (requires []plan.Condition, unreachable []string, enough bool) {
+func (m *membership) quorumWithout(host string) (requires []plan.Condition, unreachable []string, enough bool) {
 	if m.moved != "" {
 		requires = []plan.Condition{m.started(m.moved)}
 	}
@@ -403,13 +403,13 @@ func (m *membership) started(host string) plan.Condition {
 // hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal.
 func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
 	needed := (p.voters+1)/2 + 1
-	if p.voters == 1 || p.answer >= needed {
+	if p.voters == 1 || p.healthy >= needed {
 		return nil
 	}
 	var unreachable []string
 	for _, h := range m.Etcd.Hosts {
-		is, listed := m.found(h)
-		if !listed || is.Learner || m.answers(is) {
+		is, listed := m.listedMember(h)
+		if !listed || is.Learner || m.isHealthy(is) {
 			continue
 		}
 		if _, answered := m.Hosts[h.Name]; !answered {
@@ -424,9 +424,9 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
 	return requires
 }
 
-func (m *membership) comes(h v1alpha1.Host) {
+func (m *membership) addMember(h v1alpha1.Host) {
 	servers := m.servers()
-	if _, listed := m.found(h); !listed {
+	if _, listed := m.listedMember(h); !listed {
 		m.listed = append(slices.Clone(m.listed), facts.EtcdMember{Name: h.Name, Learner: true,
 			PeerURLs: []string{m.Etcd.PeerURL(h)}})
 	}
@@ -464,12 +464,12 @@ func (m *membership) initialFor(h v1alpha1.Host) string {
 
 // quorumPath tracks the number of voters and of healthy voters through a sequence of membership changes.
 type quorumPath struct {
-	voters, answer int
-	least          int      // lowest number of member failures that etcd can tolerate
-	at             string   // when tolerance is lowest, such as "after m2 is removed"
-	broken         string   // description of the first change that would lose quorum
-	doubtful       []string // unreachable hosts whose members etcd needs to accept a new member
-	changes        bool
+	voters, healthy int
+	minTolerance    int      // lowest number of member failures that etcd can tolerate
+	at              string   // when tolerance is lowest, such as "after m2 is removed"
+	broken          string   // description of the first change that would lose quorum
+	doubtful        []string // unreachable hosts whose members etcd needs to accept a new member
+	changes         bool
 }
 
 func (m *membership) path() *quorumPath {
@@ -479,37 +479,37 @@ func (m *membership) path() *quorumPath {
 			continue
 		}
 		p.voters++
-		p.answer += boolean(m.answers(is))
+		p.healthy += boolean(m.isHealthy(is))
 	}
 	// changeHost reports a quorum, so at least a majority is healthy, even if fewer hosts are reachable over SSH.
-	p.answer = max(p.answer, p.voters/2+1)
-	p.least = p.margin()
+	p.healthy = max(p.healthy, p.voters/2+1)
+	p.minTolerance = p.margin()
 	return p
 }
 
-func (p *quorumPath) margin() int { return p.answer - (p.voters/2 + 1) }
+func (p *quorumPath) margin() int { return p.healthy - (p.voters/2 + 1) }
 
-func (p *quorumPath) leaves(is facts.EtcdMember, answers bool) {
+func (p *quorumPath) removeMember(is facts.EtcdMember, answers bool) {
 	if !is.Learner {
 		p.voters--
-		p.answer -= boolean(answers)
+		p.healthy -= boolean(answers)
 	}
 	p.note("after " + orUnnamed(is.Name) + " is removed")
 }
 
-func (p *quorumPath) comes() {
+func (p *quorumPath) addVoter() {
 	p.voters++
-	p.answer++
+	p.healthy++
 	p.note("after a new member is promoted")
 }
 
 func (p *quorumPath) note(at string) {
 	p.changes = true
-	if m := p.margin(); m < p.least {
-		p.least, p.at = m, at
+	if m := p.margin(); m < p.minTolerance {
+		p.minTolerance, p.at = m, at
 	}
 	if p.margin() < 0 && p.broken == "" {
-		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.answer,
+		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
 			p.voters,
 			p.voters/2+1)
 	}
@@ -538,13 +538,13 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 		return []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
 				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
-					"new member failed to start", verb(p.doubtful, "is", "are"), its),
+					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), its),
 			Remedy: fmt.Sprintf(
 				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
-				and(p.doubtful))}}
+				joinWithAnd(p.doubtful))}}
 	case p.changes && p.at != "":
 		return []plan.Finding{{Careful: true,
-			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.least),
+			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.minTolerance),
 				without)}}
 	}
 	return nil

@@ -24,7 +24,7 @@ func (in Input) outages(host string) []plan.Outage {
 func (m *membership) moveOutages(host string) []plan.Outage {
 	voting := m.Etcd
 	voting.Hosts = slices.DeleteFunc(slices.Clone(voting.Hosts), func(h v1alpha1.Host) bool {
-		member, listed := m.found(h)
+		member, listed := m.listedMember(h)
 		return !listed || member.Learner
 	})
 	return outageAmong(m.Etcd, instances(voting, m.changeHost, m.listed), host)
@@ -49,7 +49,7 @@ func outageAmong(e cluster.EtcdCluster, all []plan.Instance, host string) []plan
 func instances(e cluster.EtcdCluster, asker string, listed []facts.EtcdMember) []plan.Instance {
 	var all []plan.Instance
 	for _, h := range e.Hosts {
-		all = append(all, plan.Instance{Name: h.Name, Host: h.Name, Probe: answers(e, h)})
+		all = append(all, plan.Instance{Name: h.Name, Host: h.Name, Probe: readyProbe(e, h)})
 	}
 	for _, m := range listed {
 		if !m.Learner && !inFile(e, m) {

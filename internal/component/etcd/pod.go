@@ -28,18 +28,18 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 	if !e.Events() { // kubeadm finds the members of the main etcd by this annotation
 		annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"] = e.ClientURL(h)
 	}
-	asked := staticpod.Endpoint{Scheme: corev1.URISchemeHTTP, Host: cluster.LoopbackOf(h)}
+	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTP, Host: cluster.LoopbackOf(h)}
 	return staticpod.Pod(corev1.Container{
 		Name:    e.Name,
 		Command: staticpod.Command("etcd", own, c.Etcd.ExtraArgs),
 		Image:   image,
 		Resources: staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "100m",
 			corev1.ResourceMemory: "100Mi"}),
-		LivenessProbe:  asked.Liveness("/livez"),
-		ReadinessProbe: asked.Readiness("/readyz"),
+		LivenessProbe:  endpoint.Liveness("/livez"),
+		ReadinessProbe: endpoint.Readiness("/readyz"),
 		// Not /readyz: a learner is not ready until it is promoted, and would be restarted while it copies a large
 		// database.
-		StartupProbe: asked.Startup("/livez"),
+		StartupProbe: endpoint.Startup("/livez"),
 		Ports:        staticpod.Port(int32(e.MetricsPort)),
 	}, component.OptionsOf(c, "etcd").Mounts(c, h,
 		staticpod.Mount{Name: "etcd-data", Path: e.DataDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true},
@@ -138,6 +138,6 @@ func initialCluster(e cluster.EtcdCluster) string {
 }
 
 // readyProbe returns a probe for a member's /readyz, which succeeds only with quorum.
-func answers(e cluster.EtcdCluster, h v1alpha1.Host) resource.Probe {
+func readyProbe(e cluster.EtcdCluster, h v1alpha1.Host) resource.Probe {
 	return systemd.HTTPAnswers{Name: e.Name, URL: e.MetricsURL(h) + "/readyz"}
 }

@@ -45,11 +45,11 @@ type RecoveryInput struct {
 // Recovery returns the steps that turn the member on in.Host into a single-member cluster with its existing data. The
 // other members are stopped first, and their data is set aside.
 func Recovery(in RecoveryInput) ([]plan.Step, error) {
-	alone, err := in.runs(Alone, map[string]string{forceNew: "true"})
+	alone, err := in.memberStep(Alone, map[string]string{forceNew: "true"})
 	if err != nil {
 		return nil, err
 	}
-	steps := in.Ending()
+	steps := in.StopOthers()
 	for _, s := range steps {
 		alone.Requires = append(alone.Requires, plan.After(s.StepID))
 	}
@@ -57,7 +57,7 @@ func Recovery(in RecoveryInput) ([]plan.Step, error) {
 }
 
 // StopOthers returns the steps that stop the other members and set their data aside.
-func (in RecoveryInput) Ending() []plan.Step {
+func (in RecoveryInput) StopOthers() []plan.Step {
 	var steps []plan.Step
 	for _, name := range in.Others {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + Ends},
@@ -70,14 +70,14 @@ func (in RecoveryInput) Ending() []plan.Step {
 }
 
 // RestartNormally returns the step that restarts the surviving member with its normal flags.
-func (in RecoveryInput) Settling() (plan.Step, error) { return in.runs(Settles, nil) }
+func (in RecoveryInput) RestartNormally() (plan.Step, error) { return in.memberStep(Settles, nil) }
 
 // Relisting returns the steps that restart the control plane on each reachable node, so that it lists the cluster's
 // state again. These components connect directly to an API server and would resume their watches. Clients behind a load
 // balancer need no restart, because their watches end in a way that makes them relist.
 func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	var steps []plan.Step
-	for _, h := range in.Answered(in.Cluster.With(v1alpha1.ControlPlane)) {
+	for _, h := range in.Reachable(in.Cluster.With(v1alpha1.ControlPlane)) {
 		if !in.Etcd.Events() && component.APIVersion(in.Hosts[h.Name]) != "" {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "control plane restarts"},
 				Resources: []resource.Resource{container.Relisted{Pods: component.ControlPlanePods(),
@@ -88,7 +88,7 @@ func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 }
 
 // memberStep returns a step that runs the surviving member with additional flags.
-func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, error) {
+func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.Step, error) {
 	image, found := in.Bundle.Image("etcd")
 	if !found {
 		return plan.Step{},
@@ -108,7 +108,7 @@ func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, er
 	return plan.Step{
 		StepID: plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name}, Resources: []resource.Resource{manifest},
 		// readiness needs a quorum, which is now this one member
-		Ensures: []resource.Probe{runs, answers(in.Etcd, in.Host)},
+		Ensures: []resource.Probe{runs, readyProbe(in.Etcd, in.Host)},
 	}, nil
 }
 
@@ -117,7 +117,7 @@ func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, er
 // hosts, including those removed from the cluster file.
 func MayRecover(in Input, host string) (again bool, err error) {
 	h := in.Cluster.Host(host)
-	if h == nil || !in.Etcd.Carries(host) {
+	if h == nil || !in.Etcd.HasHost(host) {
 		return false, fmt.Errorf("%s is not an etcd host in the cluster file", host)
 	}
 	f, answered := in.Hosts[host]

@@ -18,7 +18,7 @@ import (
 const etcdImage = "registry.k8s.io/etcd:3.7.3-0"
 
 // survivor returns the facts of a host whose member has data but no quorum.
-func left() facts.Host {
+func survivor() facts.Host {
 	return facts.Host{Kubernetes: facts.Kubernetes{Formed: true, Manifests: map[string]string{"etcd.yaml": etcdImage},
 		Etcd: facts.Etcd{Data: true, Log: true, ID: "1", InitialCluster: "cp1=https://10.0.0.11:2380",
 			Unhealthy: "no leader"}}}
@@ -26,12 +26,12 @@ func left() facts.Host {
 
 func TestMayRecover(t *testing.T) {
 	quorum := func(members ...facts.EtcdMember) facts.Host {
-		f := left()
+		f := survivor()
 		f.Kubernetes.Etcd.Quorum, f.Kubernetes.Etcd.Members = true, members
 		return f
 	}
 	change := func(do func(k *facts.Kubernetes)) facts.Host {
-		f := left()
+		f := survivor()
 		do(&f.Kubernetes)
 		return f
 	}
@@ -41,20 +41,20 @@ func TestMayRecover(t *testing.T) {
 		again      bool
 		want       string
 	}{
-		{"one survivor", "cp1", map[string]facts.Host{"cp1": left()}, false, ""},
-		{"two survivors", "cp1", map[string]facts.Host{"cp1": left(), "cp2": left()}, false, ""},
+		{"one survivor", "cp1", map[string]facts.Host{"cp1": survivor()}, false, ""},
+		{"two survivors", "cp1", map[string]facts.Host{"cp1": survivor(), "cp2": survivor()}, false, ""},
 		{"manifest missing", "cp1",
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Manifests = nil })}, false, ""},
-		{"interrupted recovery", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}), "cp2": left()},
+		{"interrupted recovery", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}), "cp2": survivor()},
 			true,
 			""},
 		{"the member has quorum", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"},
 			facts.EtcdMember{ID: "2"})}, false,
 			"nothing to recover: the etcd member on cp1 has quorum"},
-		{"another member has quorum", "cp1", map[string]facts.Host{"cp1": left(),
+		{"another member has quorum", "cp1", map[string]facts.Host{"cp1": survivor(),
 			"cp2": quorum(facts.EtcdMember{ID: "2"})}, false,
 			"the etcd member on cp2 has quorum"},
-		{"a removed host has quorum", "cp1", map[string]facts.Host{"cp1": left(),
+		{"a removed host has quorum", "cp1", map[string]facts.Host{"cp1": survivor(),
 			"old": quorum(facts.EtcdMember{ID: "3"})}, false, "the etcd member on old has quorum"},
 		{"both", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}),
 			"cp2": quorum(facts.EtcdMember{ID: "2"})}, false, "the etcd member on cp2 has quorum"},
@@ -69,9 +69,9 @@ func TestMayRecover(t *testing.T) {
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) {
 				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.0-0"
 			})}, false, "cannot change the etcd version during a recovery"},
-		{"a worker", "w1", map[string]facts.Host{"w1": left()}, false, "w1 is not an etcd host in the cluster file"},
+		{"a worker", "w1", map[string]facts.Host{"w1": survivor()}, false, "w1 is not an etcd host in the cluster file"},
 		{"unknown host", "x", nil, false, "x is not an etcd host in the cluster file"},
-		{"unreachable host", "cp1", map[string]facts.Host{"cp2": left()}, false, "cp1 is unreachable"},
+		{"unreachable host", "cp1", map[string]facts.Host{"cp2": survivor()}, false, "cp1 is unreachable"},
 	} {
 		cl := load(t, three, "")
 		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts, Bundle: testBundle()},
@@ -86,7 +86,7 @@ func TestMayRecover(t *testing.T) {
 func TestRecovery(t *testing.T) {
 	c := load(t, three, "")
 	in := RecoveryInput{
-		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": left(), "cp2": left()},
+		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": survivor(), "cp2": survivor()},
 			Bundle: testBundle()}, Etcd: c.MainEtcd()},
 		Host: *c.Host("cp1"), Others: []string{"cp2", "old"},
 	}
@@ -114,7 +114,7 @@ func TestRecovery(t *testing.T) {
 		len(alone.Ensures) != 2 {
 		t.Errorf("the step waits for %v: %+v", waits, alone)
 	}
-	settles, err := in.Settling()
+	settles, err := in.RestartNormally()
 	if err != nil {
 		t.Fatal(err)
 	}

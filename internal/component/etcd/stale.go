@@ -53,7 +53,7 @@ func StaleFindings(c *cluster.Cluster, e cluster.EtcdCluster,
 			stuck = append(stuck, s.Host)
 		}
 	}
-	return told(e, findings), stuck
+	return withClusterPrefix(e, findings), stuck
 }
 
 // staleMembers returns the hosts with stale data, in the order of the cluster file. A member that is only down, slow or
@@ -117,7 +117,7 @@ const rolledBack = "its log lacks entries that it had acknowledged, as after a r
 func (m *membership) evidence(h v1alpha1.Host, witness string) string {
 	data, quorum := m.etcdOn(h.Name), m.etcdOn(witness)
 	id := memberID(data)
-	is, listed := m.found(h)
+	is, listed := m.listedMember(h)
 	switch {
 	case differentClusters(data, quorum):
 		return fmt.Sprintf("it belongs to etcd cluster %s, not to %s", data.DataCluster, quorum.DataCluster)
@@ -157,7 +157,7 @@ func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 // obstacle returns the reason why a host's stale data must not be set aside, and a remedy. Both are empty if it may be.
 func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy string) {
 	f, data := m.Hosts[h.Name], m.etcdOn(h.Name)
-	is, _ := m.found(h)
+	is, _ := m.listedMember(h)
 	byHand := "If the data is not needed, " + discardByHand(m.Etcd, h.Name)
 	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
 	healthy, all := m.quorumHosts(witness), 0
@@ -202,7 +202,7 @@ func (m *membership) quorumHosts(witness string) []v1alpha1.Host {
 // restarts on an empty directory bootstraps again with its old IDs.
 func splitBrain(in MembershipInput) []plan.Finding {
 	sides := in.Etcd.Hosts
-	if witness, _ := changeHost(in); witness != "" && !in.Etcd.Carries(witness) { // etcd is moving to other hosts
+	if witness, _ := changeHost(in); witness != "" && !in.Etcd.HasHost(witness) { // etcd is moving to other hosts
 		sides = append(slices.Clip(sides), *in.Cluster.Host(witness))
 	}
 	for _, a := range sides {

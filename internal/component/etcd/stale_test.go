@@ -15,8 +15,8 @@ import (
 )
 
 // identified returns three healthy members whose logs are readable.
-func identified() *runningHosts {
-	l := lives("cp1", "cp2", "cp3")
+func identified() *fakeCluster {
+	l := healthyCluster("cp1", "cp2", "cp3")
 	for name := range l.hosts {
 		l.host(name, func(e *facts.Etcd) { e.DataMember, e.DataCluster, e.InitialCluster = e.ID, "c", allMembers })
 	}
@@ -24,23 +24,23 @@ func identified() *runningHosts {
 }
 
 // downWith stops a host's member, and gives it the data of a member of a cluster.
-func (l *runningHosts) downWith(host, member, cluster string) *runningHosts {
+func (l *fakeCluster) downWith(host, member, cluster string) *fakeCluster {
 	return l.host(host, func(e *facts.Etcd) {
 		e.ID, e.Quorum, e.DataMember, e.DataCluster = "", false, member, cluster
 	})
 }
 
-func (l *runningHosts) rolledBack(host string) *runningHosts {
+func (l *fakeCluster) rolledBack(host string) *fakeCluster {
 	return l.downWith(host, "id-"+host, "c").host(host, func(e *facts.Etcd) { e.RolledBack = true })
 }
 
-func (l *runningHosts) removed(name string) *runningHosts {
+func (l *fakeCluster) removed(name string) *fakeCluster {
 	l.members = slices.DeleteFunc(l.members, func(m facts.EtcdMember) bool { return m.Name == name })
 	return l
 }
 
 // alone returns the facts after a host has bootstrapped a single-member cluster with its old IDs.
-func (l *runningHosts) alone(host string) map[string]facts.Host {
+func (l *fakeCluster) alone(host string) map[string]facts.Host {
 	hosts := l.facts()
 	l.host(host, func(e *facts.Etcd) {
 		e.Members = []facts.EtcdMember{{ID: e.ID, Name: host, PeerURLs: []string{memberURL(host)}}}
@@ -120,7 +120,7 @@ func TestStaleMembers(t *testing.T) {
 			if _, aside := m.stale["cp3"]; aside != (c.steps != "") || len(m.stale) > 1 {
 				t.Errorf("this data is set aside: %v", m.stale)
 			}
-			said := story(Membership{Problems: append(m.Problems, Guard(cl, cl.MainEtcd(), c.hosts)...)})
+			said := summarize(Membership{Problems: append(m.Problems, Guard(cl, cl.MainEtcd(), c.hosts)...)})
 			if !strings.Contains(said, c.says) || c.says == "" && said != "" {
 				t.Errorf("the findings are %q; want %q", said, c.says)
 			}

@@ -36,7 +36,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		for _, part := range [][]resource.Resource{
-			name(in.Cluster, h, f, controlPlanes),
+			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
 			executable(f),
 			tools(in),
@@ -52,9 +52,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} {
 			s.Resources = append(s.Resources, part...)
 		}
-		usersFiles, wrong := usersFiles(in, h, s.Resources)
+		usersFiles, conflicts := usersFiles(in, h, s.Resources)
 		s.Resources = append(s.Resources, usersFiles...)
-		problems = append(problems, wrong...)
+		problems = append(problems, conflicts...)
 		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.Prepared(h.Name)}
 		steps = append(steps, s)
 	}
@@ -62,7 +62,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // hostNames returns the resources for the hostname and for the /etc/hosts entries that must resolve without DNS.
-func name(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alpha1.Host) []resource.Resource {
+func hostNames(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alpha1.Host) []resource.Resource {
 	var list []resource.Resource
 	if *c.HostPreparation.Hostname {
 		list = append(list, kernel.Hostname{Name: h.Name})
@@ -141,11 +141,11 @@ func header(field string) string {
 func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
 	c, taken := in.Cluster, map[string]bool{}
 	for _, r := range ours {
-		taken[placeOf(r)] = true
+		taken[managedPath(r)] = true
 	}
 	later := in.ControlPlaneFiles(h)
 	var list []resource.Resource
-	var wrong []plan.Finding
+	var conflicts []plan.Finding
 	for _, f := range c.Files {
 		file, wanted := component.UsersFile(f, h)
 		if !wanted || component.IsDropIn(c, h, f.Path) ||
@@ -153,18 +153,18 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 			continue
 		}
 		if taken[f.Path] {
-			wrong = append(wrong, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file copies " +
+			conflicts = append(conflicts, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file copies " +
 				f.Source + " to " + f.Path + ", a path that Kubewright manages",
 				Remedy: "Remove the entry from files, and use the settings in hostPreparation instead"})
 			continue
 		}
 		list = append(list, file)
 	}
-	return list, wrong
+	return list, conflicts
 }
 
 // managedPath returns the path that a resource manages, or "" if it has none.
-func placeOf(r resource.Resource) string {
+func managedPath(r resource.Resource) string {
 	switch r := r.(type) {
 	case files.File:
 		return r.Path

@@ -86,7 +86,7 @@ func requested(in component.Context, f facts.Host) []string {
 
 // partitionPackages splits the packages that a host needs into those that Kubewright manages and those that it has no
 // source for.
-func divide(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Packages, noSource []string) {
+func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Packages, noSource []string) {
 	p = ospackage.Packages{Source: source(in, f), Dir: bundle.PackagesDir}
 	if f.Packages != "apt" {
 		p.Manager = f.Packages
@@ -116,7 +116,7 @@ func divide(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Pa
 // packages returns the resource for the packages that Kubewright can install on a host. The others must already be
 // installed (see unavailable).
 func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	p, _ := divide(in, h, f)
+	p, _ := partitionPackages(in, h, f)
 	if len(p.Names) == 0 {
 		return nil
 	}
@@ -135,7 +135,7 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 
 // unavailable returns findings for the packages that a host needs but that Kubewright cannot install.
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	p, noSource := divide(in, h, f)
+	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"

@@ -45,9 +45,9 @@ func problems(in component.Context) []plan.Finding {
 		if !answered {
 			continue
 		}
-		for _, p := range slices.Concat(system(in, f), unavailable(in, h, f), lacks(in, h, f), size(h, f),
-			addresses(h, f), left(in, h, f), inUse(in, h, f), rewritten(f), firewalled(in, h, f),
-			twice(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
+		for _, p := range slices.Concat(checkSystem(in, f), unavailable(in, h, f), checkRequirements(in, h, f), checkSize(h, f),
+			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f), checkFirewall(in, h, f),
+			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
 		}
@@ -56,7 +56,7 @@ func problems(in component.Context) []plan.Finding {
 }
 
 // checkSystem checks a host's architecture, systemd version, cgroups and kernel version.
-func system(in component.Context, f facts.Host) []plan.Finding {
+func checkSystem(in component.Context, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Blocks: true, Message: fmt.Sprintf(format, args...), Remedy: remedy})
@@ -99,7 +99,7 @@ func system(in component.Context, f facts.Host) []plan.Finding {
 
 // checkSize checks a host's memory, CPUs and free disk space. Low disk space blocks only hosts that have not been
 // prepared yet, so that existing hosts can still be repaired.
-func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		if f.Memory < minMemory {
@@ -128,7 +128,7 @@ func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
 }
 
 // checkAddresses checks that a host has internal addresses and that they are assigned to its interfaces.
-func addresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(h.InternalAddresses) == 0 {
 		return []plan.Finding{{Blocks: true, Message: "cannot determine the host's internal address",
 			Remedy: "Set internalAddresses in the cluster file; the host has " + join(f.Addresses) +
@@ -163,7 +163,7 @@ func join(list []netip.Addr) string {
 
 // checkUnchangedSettings reports the settings that are left unchanged, because the cluster file says so or the host
 // does not allow the change.
-func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkUnchangedSettings(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if p := in.Cluster.HostPreparation; !*p.Hostname && f.Hostname != h.Name {
 		list = append(list, plan.Finding{
@@ -182,7 +182,7 @@ func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 
 // checkInUse blocks a host that already runs services which Kubewright did not install and would replace. A host that
 // an earlier run started to prepare belongs to Kubewright and passes.
-func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if r := in.Cluster.RuntimeOf(h); r.Name == v1alpha1.Docker && r.Docker.External {
 		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
 			return unit == facts.DockerUnit || unit == "docker.socket" || unit == "containerd.service"
@@ -198,7 +198,7 @@ func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 
 // checkCloudInit warns if cloud-init overwrites /etc/hosts and there is no template that Kubewright could add its
 // entries to.
-func rewritten(f facts.Host) []plan.Finding {
+func checkCloudInit(f facts.Host) []plan.Finding {
 	if f.WritesHosts == "" || f.HostsTemplate != "" {
 		return nil
 	}
@@ -208,7 +208,7 @@ func rewritten(f facts.Host) []plan.Finding {
 }
 
 // checkFirewall warns about a firewall that Kubewright cannot configure and that may block the ports the host needs.
-func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkFirewall(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
 		return nil
 	}
@@ -224,12 +224,12 @@ func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 }
 
 // hostsByID groups host names by an ID that should be unique to one machine.
-type same map[string][]string
+type hostsByID map[string][]string
 
 // sameMachines groups hosts by boot ID and by machine identity, to detect duplicates. Boot IDs are ignored for
 // containers, which share the boot ID of their host.
-func sameMachines(in component.Context) (boots, identities same) {
-	boots, identities = same{}, same{}
+func sameMachines(in component.Context) (boots, identities hostsByID) {
+	boots, identities = hostsByID{}, hostsByID{}
 	for _, h := range in.Cluster.Hosts {
 		f := in.Hosts[h.Name]
 		if f.BootID != "" && !f.Container {
@@ -243,12 +243,12 @@ func sameMachines(in component.Context) (boots, identities same) {
 }
 
 // others returns the hosts other than host that have the given ID.
-func (s same) others(id, host string) []string {
+func (s hostsByID) others(id, host string) []string {
 	return slices.DeleteFunc(slices.Clone(s[id]), func(name string) bool { return name == host })
 }
 
 // checkDuplicate blocks a host that is the same machine as another host, or a clone of it.
-func twice(boots, identities same, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func checkDuplicate(boots, identities hostsByID, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if others := boots.others(f.BootID, h.Name); len(others) > 0 && !f.Container {
 		return []plan.Finding{{Blocks: true, Message: "the host is the same machine as " + strings.Join(others, ", "),
 			Remedy: "Correct the host addresses in the cluster file"}}

@@ -44,19 +44,19 @@ func tools(in component.Context) []resource.Resource {
 }
 
 // hostRequirement is a binary or file that the host's operating system must provide.
-type ownProgram struct {
+type hostRequirement struct {
 	what, debian    string // name in the host facts, and Debian package name
-	so              string // effect of its absence
+	consequence     string // effect of its absence
 	matters, blocks bool
 }
 
 // missing returns the requirements that a host lacks and that no host image provides.
-func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
+func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirement {
 	c, node, older := in.Cluster, in.Cluster.IsNode(h), !in.HasHostImages()
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
 	const rebuild = "this bundle cannot be used for the host until it is rebuilt"
-	return slices.DeleteFunc([]ownProgram{
+	return slices.DeleteFunc([]hostRequirement{
 		{facts.Mount, "mount", "Pods cannot mount volumes or service account tokens", node, true},
 		{facts.Modprobe, "kmod", "kernel modules cannot be loaded", f.LoadModules, true},
 		{facts.AppArmorParser, "apparmor", "AppArmor does not confine containers", node && f.AppArmor, false},
@@ -66,14 +66,14 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
 		{facts.Keepalived, "keepalived", rebuild, older && c.HoldsVIP(h), true},
 		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades || caches), true},
 		{facts.IP, "iproute2", "the DNS cache address cannot be configured", caches, true},
-	}, func(p ownProgram) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
+	}, func(p hostRequirement) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
 }
 
 // checkRequirements returns a finding for each missing requirement that no planned package provides.
-func lacks(in component.Context, h v1alpha1.Host, f facts.Host) (list []plan.Finding) {
+func checkRequirements(in component.Context, h v1alpha1.Host, f facts.Host) (list []plan.Finding) {
 	for _, m := range missing(in, h, f) {
-		if coming, _ := divide(in, h, f); !slices.Contains(coming.Names, m.debian) {
-			list = append(list, plan.Finding{Blocks: m.blocks, Message: "the host lacks " + m.what + ", so " + m.so,
+		if coming, _ := partitionPackages(in, h, f); !slices.Contains(coming.Names, m.debian) {
+			list = append(list, plan.Finding{Blocks: m.blocks, Message: "the host lacks " + m.what + ", so " + m.consequence,
 				Remedy: "Install the equivalent of the Debian package " + m.debian +
 					", or list it in hostPreparation.packageManagers"})
 		}

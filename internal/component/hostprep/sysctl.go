@@ -126,7 +126,7 @@ var parameters = []parameter{
 //   - net.core.dev_weight_tx_bias=1 (B) is the default. fs.may_detach_mounts=1 (C) exists only in the RHEL 7 kernel.
 
 // vipParameters holds the parameter for hosts that can hold the virtual IP, keyed by whether that address is IPv4.
-var ofVRRPHosts = map[bool]parameter{
+var vipParameters = map[bool]parameter{
 	true: {"net.ipv4.ip_nonlocal_bind", "1",
 		"Balancers listen at the address that wanders before their host holds it.", "C", "", "", false},
 	false: {"net.ipv6.ip_nonlocal_bind", "1",
@@ -142,7 +142,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	}
 	list := slices.Clone(parameters)
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil && c.HoldsVIP(h) {
-		list = append(list, ofVRRPHosts[a.Unmap().Is4()])
+		list = append(list, vipParameters[a.Unmap().Is4()])
 	}
 	list = append(list, parameter{"fs.nr_open", strconv.Itoa(p.OpenFiles),
 		"No limit of open files may be above it, and openFiles sets such limits.", "C: 52706963", "", "", true})

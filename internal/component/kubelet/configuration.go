@@ -19,7 +19,7 @@ import (
 // configuration returns the content of config.yaml, a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
 func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string, error) {
 	own := common(in.Cluster)
-	maps.Copy(own, ofHost(f))
+	maps.Copy(own, hostSettings(f))
 	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
 	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
 		// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS.
@@ -32,22 +32,22 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	}
 	all := merge(own, in.Cluster.Kubelet.Config)
 	if in.Cluster.Standalone(h) {
-		all = alone(all)
+		all = standaloneConfig(all)
 	}
 	if in.Keys.HasKubeletCA(rotation.Trusting) {
 		ca := map[string]any{"clientCAFile": rotation.Kubelet.Path()}
 		all = merge(all, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}
-	return written(all)
+	return marshalConfig(all)
 }
 
 // Configuration returns the settings that all kubelets share, as kubeadm stores them in the kubelet-config ConfigMap
 // for "kubeadm join".
 func Configuration(c *cluster.Cluster) (string, error) {
-	return written(merge(common(c), c.Kubelet.Config))
+	return marshalConfig(merge(common(c), c.Kubelet.Config))
 }
 
-func written(config map[string]any) (string, error) {
+func marshalConfig(config map[string]any) (string, error) {
 	b, err := yaml.Marshal(config)
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the KubeletConfiguration: %w", err)
@@ -101,7 +101,7 @@ func common(c *cluster.Cluster) map[string]any {
 }
 
 // hostSettings returns the settings that depend on the host.
-func ofHost(f facts.Host) map[string]any {
+func hostSettings(f facts.Host) map[string]any {
 	config := map[string]any{}
 	if f.Cgroup == 1 {
 		config["failCgroupV1"] = false // the kubelet rejects cgroup v1 by default since 1.35
@@ -125,7 +125,7 @@ func ofHost(f facts.Host) map[string]any {
 // (kubeadm's guide requires no certificate at all:
 // https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/.) It uses a
 // self-signed serving certificate, because it cannot request one.
-func alone(config map[string]any) map[string]any {
+func standaloneConfig(config map[string]any) map[string]any {
 	config = maps.Clone(config)
 	for _, field := range []string{"authentication", "authorization", "clusterDNS", "clusterDomain",
 		"rotateCertificates", "serverTLSBootstrap"} {

@@ -24,7 +24,7 @@ func credentials(in component.Context, h v1alpha1.Host) (credentials, joined res
 	switch {
 	case c.Standalone(h):
 		return nil, nil
-	case c.Carries(h):
+	case c.RunsStaticPods(h):
 		// TLS bootstrapping needs the API, which depends on this kubelet's static Pods.
 		return credential.KubeletIdentity{Cluster: c.Name, Server: server, Request: client}, nil
 	}

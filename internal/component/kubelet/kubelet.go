@@ -125,7 +125,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 			list = append(list, component.Upgraded)
 		}
 		return list
-	case !in.Cluster.Carries(h):
+	case !in.Cluster.RunsStaticPods(h):
 		// A kubelet must not be newer than any API server that it uses.
 		return append(list, component.APIReady, component.CanJoin, component.Upgraded)
 	case in.Cluster.IsNode(h), slices.Contains(h.Roles, v1alpha1.ControlPlane):
@@ -150,7 +150,7 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 	names := append([]string{facts.MainEtcd, facts.EventsEtcd}, component.ControlPlanePods()...)
 	var list []resource.StaticPod
 	for _, name := range slices.Backward(names) {
-		if _, there := in.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"]; there {
+		if _, exists := in.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"]; exists {
 			list = append(list, resource.StaticPod{Name: name})
 		}
 	}
@@ -203,11 +203,11 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, joined)
 	}
 	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // a kubelet that is joining now registers its Node anyway
-		list = append(list, kubeapi.NodeRegistered{Node: h.Name, API: asked(in.Cluster, h)})
+		list = append(list, kubeapi.NodeRegistered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
 		list = append(list, podRules(in)...)
 	}
 	if in.Cluster.IsNode(h) {
-		list = append(list, copies(in, h))
+		list = append(list, hostsCopies(in, h))
 	}
 	return list
 }
@@ -223,7 +223,7 @@ func private(path, content string) files.File {
 // hostsCopies returns a resource that updates the copies of /etc/hosts in host-network Pods with the node's address. On
 // a control plane node, which uses its own API server, it also updates the endpoint's address. It must come after the
 // kubelet's restart, because the kubelet supplies the address to Pods.
-func copies(in component.Context, h v1alpha1.Host) container.HostsCopies {
+func hostsCopies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 	known := map[string]string{h.Name: cluster.NodeAddress(h)}
 	if !in.Cluster.UsesLoadBalancer(h) {
 		known[in.Cluster.Endpoint.Name] = cluster.NodeAddress(h)
@@ -232,7 +232,7 @@ func copies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 }
 
 // kubeletAPI returns the API servers that the kubelet on h can use.
-func asked(c *cluster.Cluster, h v1alpha1.Host) kubeapi.API {
+func kubeletAPI(c *cluster.Cluster, h v1alpha1.Host) kubeapi.API {
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return kubeapi.API{Servers: []string{c.APIServer(h)}}
 	}

@@ -22,7 +22,7 @@ func configuration(in component.Context) (string, error) {
 		"clusterCIDR":      strings.Join(in.Cluster.Network.PodRanges, ","),
 		"mode":             in.Cluster.ProxyMode(),
 	}
-	if shared(in) {
+	if anySharedKernel(in) {
 		// A host that shares its kernel cannot set conntrack limits and timeouts, and kube-proxy would fail to start.
 		// All nodes use one configuration, so these settings are left unchanged on every node.
 		config["conntrack"] = map[string]any{"maxPerCore": 0, "tcpEstablishedTimeout": "0s",
@@ -45,7 +45,7 @@ func bindAddress(c *cluster.Cluster) string {
 
 // anySharedKernel reports whether any reachable node is a container. Unreachable nodes are ignored, because a cluster
 // with such nodes usually has several of them.
-func shared(in component.Context) bool {
+func anySharedKernel(in component.Context) bool {
 	for _, h := range in.Cluster.Nodes() {
 		if in.Hosts[h.Name].Container {
 			return true

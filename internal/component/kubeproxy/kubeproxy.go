@@ -32,7 +32,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
 		return []plan.Step{step}, nil
 	}
-	problems := unfit(in)
+	problems := checkKernels(in)
 	image, found := in.Bundle.Image("kube-proxy")
 	if !found {
 		return nil, append(problems,

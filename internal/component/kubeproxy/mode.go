@@ -26,7 +26,7 @@ func tooOld(f facts.Host) bool {
 // kube-proxy runs in the default mode: in a new cluster, or while the file sets a mode that old kernels support. Hosts
 // record a default of iptables. An existing cluster without that record uses nftables.
 func DefaultMode(in component.Context) string {
-	iptables, exists := remembered(in)
+	iptables, exists := recordedDefault(in)
 	named := in.Cluster.KubeProxy.Mode
 	open := !exists || named == v1alpha1.IPTables || named == v1alpha1.IPVS
 	old := func(h v1alpha1.Host) bool { return tooOld(in.Hosts[h.Name]) }
@@ -39,7 +39,7 @@ func DefaultMode(in component.Context) string {
 // recordedDefault reports whether hosts have recorded iptables as the default mode, and whether the cluster exists. A
 // newly added worker may still belong to another cluster, so workers are consulted only if no other host knows of the
 // cluster, as in a restore onto new control plane nodes.
-func remembered(in component.Context) (iptables, exists bool) {
+func recordedDefault(in component.Context) (iptables, exists bool) {
 	ask := func(f facts.Host) {
 		k := f.Kubernetes
 		iptables, exists = iptables || k.DefaultIPTables, exists || k.Formed || k.Joined && f.Identity.Cluster != ""
@@ -48,7 +48,7 @@ func remembered(in component.Context) (iptables, exists bool) {
 		ask(in.Hosts[h.Name])
 	}
 	if !exists {
-		for _, f := range in.Every() {
+		for _, f := range in.AllFacts() {
 			ask(f)
 		}
 	}
@@ -64,7 +64,7 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	record := files.NewFile(facts.DefaultIPTablesFile,
 		"Without kubeProxy.mode in the cluster file, the mode is iptables: a node had a kernel older than 5.13.\n")
 	var steps []plan.Step
-	for _, h := range in.Answered(in.Cluster.Hosts) {
+	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: DefaultModeStep}, Resources: []resource.Resource{record},
 			Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)},
@@ -75,7 +75,7 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // checkKernels returns a finding for each node whose kernel does not support the proxy mode. Host preparation reports
 // missing kernel modules.
-func unfit(in component.Context) []plan.Finding {
+func checkKernels(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	mode, byDefault := in.Cluster.ProxyMode(), DefaultMode(in)
 	for _, h := range in.Cluster.Nodes() {

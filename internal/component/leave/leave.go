@@ -37,7 +37,7 @@ type Input struct {
 
 // losesEtcdMember reports whether a host that stays in the cluster still has an etcd manifest but should no longer run
 // a member.
-func ends(in Input, h v1alpha1.Host) bool {
+func losesEtcdMember(in Input, h v1alpha1.Host) bool {
 	f, answered := in.Hosts[h.Name]
 	return answered && f.Kubernetes.Manifests["etcd.yaml"] != "" && !in.Cluster.HasMember(h)
 }
@@ -48,7 +48,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops, ends := in.StopsAPIServer(h.Name), ends(in, h)
+		stops, ends := in.StopsAPIServer(h.Name), losesEtcdMember(in, h)
 		if !stops && !ends {
 			continue
 		}
@@ -56,7 +56,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			steps = append(steps, stop(in, h.Name, ""))
 		}
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
-		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: removed(in, h.Name)}
+		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: membersRemoved(in, h.Name)}
 		if ends {
 			ended.Resources = in.Retire(in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
@@ -84,16 +84,16 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if n := len(lanes[plane]); n >= together {
 			begin = append(begin, lanes[plane][n-together])
 		}
-		list, end := host(in, l, begin)
+		list, end := removalSteps(in, l, begin)
 		steps = append(steps, list...)
 		lanes[plane] = append(lanes[plane], end)
-		problems = append(problems, careful(l))
+		problems = append(problems, removalWarning(l))
 	}
 	return steps, problems
 }
 
 // removalWarning returns a warning that describes what happens to a removed host.
-func careful(l facts.Leaver) plan.Finding {
+func removalWarning(l facts.Leaver) plan.Finding {
 	if l.Renamed != "" {
 		return plan.Finding{Careful: true, Message: fmt.Sprintf(
 			"%s is renamed to %s: in one run it will leave the cluster as %s, be reset, and rejoin as %s",
@@ -116,7 +116,7 @@ func careful(l facts.Leaver) plan.Finding {
 }
 
 // removalSteps returns the steps that remove one host, and the condition that the removal is complete.
-func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
+func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
 	drain := plan.Step{
@@ -130,7 +130,7 @@ func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, 
 		s := stop(in, l.Name, l.Name, done...)
 		steps, done = append(steps, s), append(done, plan.After(s.StepID))
 	}
-	needs := removed(in, l.Name)
+	needs := membersRemoved(in, l.Name)
 	if slices.Contains(l.Roles, string(v1alpha1.LoadBalancer)) {
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
@@ -155,7 +155,7 @@ func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, 
 }
 
 // membersRemoved returns the goals that the host's members have been removed from both etcd clusters.
-func removed(in Input, host string) []plan.Goal {
+func membersRemoved(in Input, host string) []plan.Goal {
 	return []plan.Goal{component.MemberRemoved(in.Cluster.MainEtcd(), host),
 		component.MemberRemoved(in.Cluster.EventsEtcd(), host)}
 }

@@ -50,7 +50,7 @@ func dead(l facts.Leaver) facts.Leaver {
 }
 
 // summarize formats steps with their prerequisites, followed by the findings.
-func story(steps []plan.Step, problems []plan.Finding) string {
+func summarize(steps []plan.Step, problems []plan.Finding) string {
 	var b strings.Builder
 	for _, s := range steps {
 		var does, waits []string
@@ -156,7 +156,7 @@ careful true: w1: is no longer a control plane node: its API server will be stop
 		t.Run(c.name, func(t *testing.T) {
 			steps, problems := Steps(Input{Context: component.Context{Cluster: load(t, three), Hosts: c.hosts,
 				Leaving: c.leaving, Executor: "cp1"}, Together: c.together})
-			if got := story(steps, problems); got != strings.TrimPrefix(c.want, "\n") {
+			if got := summarize(steps, problems); got != strings.TrimPrefix(c.want, "\n") {
 				t.Errorf("got\n%s\nwant%s", got, c.want)
 			}
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.Workers, AtOnce: 1}}); err != nil {

@@ -66,7 +66,7 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 		list = Probes(c, h)
 	}
 	if AsksEndpoint(c, h) {
-		list = append(list, Way(c))
+		list = append(list, EndpointProbe(c))
 	}
 	return list
 }

@@ -29,7 +29,7 @@ func upstreams(c *cluster.Cluster) []upstream {
 func publicPort(c *cluster.Cluster) int { return cmp.Or(c.Endpoint.Port, c.Cluster.APIServer.Port) }
 
 // externalHeader returns the comment at the top of a configuration for an external load balancer.
-func about(c *cluster.Cluster) string {
+func externalHeader(c *cluster.Cluster) string {
 	return fmt.Sprintf(
 		"# API load balancer for the cluster %s, on port %d. Generated from the cluster file by \"kubewright "+
 			"endpoint config\".\n# Generate it again after adding or removing control plane nodes.\n", c.Name,
@@ -46,7 +46,7 @@ func about(c *cluster.Cluster) string {
 func ExternalHAProxy(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	b.WriteString(about(c))
+	b.WriteString(externalHeader(c))
 	line("global")
 	line("    log stdout format short daemon notice")
 	line("    maxconn 20000")
@@ -92,7 +92,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 func ExternalNginx(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	b.WriteString(about(c))
+	b.WriteString(externalHeader(c))
 	line(
 		"# Put this next to \"http { … }\" in nginx.conf, not inside it. It needs the stream module (on Debian: " +
 			"libnginx-mod-stream).")

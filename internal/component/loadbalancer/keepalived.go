@@ -35,7 +35,7 @@ const (
 var healthAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(v1alpha1.HealthPort))
 
 // vipResources returns the resources, other than the load balancer, that a host needs to hold the virtual IP.
-func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+func vipResources(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	c := in.Cluster
 	rules := files.NewFile(rulesPath, rules(c, h))
 	health := files.NewFile(healthScript, healthText)
@@ -45,7 +45,7 @@ func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Reso
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
 	return slices.Concat(kernel.NftablesRules(in.Nft(h.Name), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
-		[]resource.Resource{health}, p.runs(AddressUnit, config, unit))
+		[]resource.Resource{health}, p.unitResources(AddressUnit, config, unit))
 }
 
 // tables returns the nftables tables that RulesUnit loads.
@@ -53,7 +53,7 @@ func tables(c *cluster.Cluster) []string { return []string{family(c) + " " + tab
 
 // addressOf returns the address that a host uses for VRRP: its internal address in the IP family of the virtual IP.
 func addressOf(c *cluster.Cluster, h v1alpha1.Host) netip.Addr {
-	floating := floating(c)
+	floating := virtualIP(c)
 	for _, s := range h.InternalAddresses {
 		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is4() == floating.Is4() {
 			return a.Unmap()
@@ -63,7 +63,7 @@ func addressOf(c *cluster.Cluster, h v1alpha1.Host) netip.Addr {
 }
 
 // virtualIP returns the virtual IP. The cluster file has been validated, so parsing cannot fail.
-func floating(c *cluster.Cluster) netip.Addr {
+func virtualIP(c *cluster.Cluster) netip.Addr {
 	a, _ := netip.ParseAddr(c.Endpoint.Address)
 	return a.Unmap()
 }
@@ -157,7 +157,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 // address returns the virtual IP as a /32 or /128 prefix, followed by the device if it is known. The host already has
 // its own address in the subnet.
 func address(c *cluster.Cluster, device string, known bool) string {
-	a := floating(c)
+	a := virtualIP(c)
 	text := netip.PrefixFrom(a, a.BitLen()).String()
 	if known {
 		text += " dev " + device
@@ -212,7 +212,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	}
 	line("    }")
 	if port := c.BalancerPort(h); port != c.Cluster.APIServer.Port {
-		a := floating(c)
+		a := virtualIP(c)
 		for _, hook := range []struct {
 			name     string
 			priority int
@@ -237,7 +237,7 @@ const (
 
 // family returns the nftables family of the virtual IP.
 func family(c *cluster.Cluster) string {
-	if floating(c).Is4() {
+	if virtualIP(c).Is4() {
 		return "ip"
 	}
 	return "ip6"
@@ -253,7 +253,7 @@ func problems(in component.Context) []plan.Finding {
 	if in.Cluster.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {
 		return nil
 	}
-	a := floating(in.Cluster)
+	a := virtualIP(in.Cluster)
 	const another = "Set endpoint.address in the cluster file to an unused address"
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]

@@ -40,7 +40,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				[]resource.Probe{systemd.UnitActive{Name: Unit}}
 		}
 		if in.Cluster.HoldsVIP(h) {
-			s.Resources = append(s.Resources, holder(in, h, f)...)
+			s.Resources = append(s.Resources, vipResources(in, h, f)...)
 			s.Ensures = append(s.Ensures, systemd.UnitActive{Name: RulesUnit}, systemd.UnitActive{Name: AddressUnit})
 		}
 		// Resources are removed in reverse order. HAProxy must close its connections while the host still has the
@@ -49,7 +49,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, balancer(in, h)...)
 		}
 		if in.Cluster.UsesLoadBalancer(h) {
-			s.Resources = append(s.Resources, name(in, h)...)
+			s.Resources = append(s.Resources, endpointHosts(in, h)...)
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
 		}
 		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), in.KeysInUse(h))
@@ -62,7 +62,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // cluster they are written only once an API server responds at the new address, and the host keeps the old entry until
 // then. Host-network Pods are updated too, before the old path is removed. If the name resolves through DNS there is no
 // entry, and an existing one is removed before those Pods are updated.
-func name(in component.Context, h v1alpha1.Host) []resource.Resource {
+func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c := in.Cluster
 	addresses := c.EndpointAddresses(h)
 	var text strings.Builder
@@ -74,7 +74,7 @@ func name(in component.Context, h v1alpha1.Host) []resource.Resource {
 		first, at = addresses[0], net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
 	}
 	if in.Running {
-		way := answers(c, "the API", at)
+		way := apiProbe(c, "the API", at)
 		b.Once = &way
 	}
 	return append(files.HostsBlocks(b, in.Hosts[h.Name].HostsTemplate),
@@ -95,7 +95,7 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" {
 		config += "\n# CAs: " + mark + "\n"
 	}
-	return p.runs(Unit, files.NewFile(configPath, config), restartOn...)
+	return p.unitResources(Unit, files.NewFile(configPath, config), restartOn...)
 }
 
 // Probes returns checks that the load balancer on h is running and can reach an API server. On a host that can hold the
@@ -103,7 +103,7 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	probes := []resource.Probe{systemd.UnitActive{Name: Unit}}
 	if c.LocalBalancer(h) {
-		probes = append(probes, answers(c, "endpoint", net.JoinHostPort(c.Loopback()[0],
+		probes = append(probes, apiProbe(c, "endpoint", net.JoinHostPort(c.Loopback()[0],
 			strconv.Itoa(c.Cluster.APIServer.Port))))
 	}
 	if c.HoldsVIP(h) {
@@ -116,13 +116,13 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 
 // EndpointProbe returns a check that one of the cluster's API servers responds at the endpoint's public address. The
 // endpoint must have such an address.
-func Way(c *cluster.Cluster) systemd.HTTPAnswers {
-	return answers(c, c.PublicAddress(), c.PublicAddress())
+func EndpointProbe(c *cluster.Cluster) systemd.HTTPAnswers {
+	return apiProbe(c, c.PublicAddress(), c.PublicAddress())
 }
 
 // apiProbe returns a readiness check of the API at address. It verifies the certificate against the endpoint name,
 // which every API server certificate has contained since the cluster was created.
-func answers(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
+func apiProbe(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
 	return systemd.HTTPAnswers{Name: who, URL: "https://" + address + c.Health("/readyz"), CA: caPath,
 		ServerName: c.Endpoint.Name}
 }

@@ -59,12 +59,12 @@ func load(t *testing.T, more string) *cluster.Cluster {
 	return c
 }
 
-var all = map[string]facts.Host{"cp1": on("10.0.0.11/24"), "cp2": on("10.0.0.12/24"), "cp3": on("10.0.0.13/24"),
-	"w1": on("10.0.0.21/24"), "w2": on("10.0.0.22/24"),
-	"lb1": on("10.0.0.5/24"), "lb2": on("10.0.0.6/24")}
+var all = map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24"), "cp2": withAddresses("10.0.0.12/24"), "cp3": withAddresses("10.0.0.13/24"),
+	"w1": withAddresses("10.0.0.21/24"), "w2": withAddresses("10.0.0.22/24"),
+	"lb1": withAddresses("10.0.0.5/24"), "lb2": withAddresses("10.0.0.6/24")}
 
 // withAddresses returns the facts of a host with the given addresses on one interface.
-func on(addresses ...string) facts.Host {
+func withAddresses(addresses ...string) facts.Host {
 	i := facts.Interface{Name: "eth0"}
 	for _, a := range addresses {
 		i.Addresses = append(i.Addresses, netip.MustParsePrefix(a))
@@ -221,33 +221,33 @@ func TestProblems(t *testing.T) {
 		hosts      map[string]facts.Host
 		want       []string
 	}{
-		{"no virtual IP", hosts, map[string]facts.Host{"w1": on("10.0.0.10/24")}, nil},
+		{"no virtual IP", hosts, map[string]facts.Host{"w1": withAddresses("10.0.0.10/24")}, nil},
 		{"no conflict", onControlPlanes, all, nil},
-		{"held by a VRRP host", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24"),
-			"cp2": on("10.0.0.12/24", "10.0.0.10/32")}, nil},
+		{"held by a VRRP host", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24"),
+			"cp2": withAddresses("10.0.0.12/24", "10.0.0.10/32")}, nil},
 		{"different subnet", hosts + "endpoint: {kind: keepalived, address: 10.0.1.10}\n",
-			map[string]facts.Host{"cp1": on("10.0.0.11/24"), "cp2": on("10.0.0.12/16")},
+			map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24"), "cp2": withAddresses("10.0.0.12/16")},
 			[]string{"cp1: the host cannot hold the virtual IP 10.0.1.10: the address is outside its subnet " +
 				"10.0.0.0/24 on eth0"}},
-		{"host without a subnet", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/32")},
+		{"host without a subnet", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/32")},
 			[]string{"cp1: the host cannot hold the virtual IP 10.0.0.10: the address is outside its subnet " +
 				"10.0.0.11/32 on eth0"}},
-		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24", "10.0.0.10/24")},
+		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24", "10.0.0.10/24")},
 			[]string{"cp1: endpoint.address must be an unused virtual IP, but 10.0.0.10 is one of the host's own " +
 				"addresses (10.0.0.10/24 on eth0)"}},
-		{"another host's address", onControlPlanes, map[string]facts.Host{"w2": on("10.0.0.22/24", "10.0.0.10/32")},
+		{"another host's address", onControlPlanes, map[string]facts.Host{"w2": withAddresses("10.0.0.22/24", "10.0.0.10/32")},
 			[]string{
 				"w2: the host has the virtual IP 10.0.0.10 on eth0, but only hosts with the role control-plane " +
 					"may hold it"}},
 		{"held by a former VRRP host", onBalancers,
-			map[string]facts.Host{"cp1": holding(on("10.0.0.11/24", "10.0.0.10/32"))}, nil},
+			map[string]facts.Host{"cp1": holding(withAddresses("10.0.0.11/24", "10.0.0.10/32"))}, nil},
 		{"a former VRRP host's own address", onBalancers,
-			map[string]facts.Host{"cp1": holding(on("10.0.0.11/24", "10.0.0.10/24"))},
+			map[string]facts.Host{"cp1": holding(withAddresses("10.0.0.11/24", "10.0.0.10/24"))},
 			[]string{
 				"cp1: the host has the virtual IP 10.0.0.10 on eth0, but only hosts with the role loadbalancer " +
 					"may hold it"}},
 		{"no address in the same IP family", hosts + "endpoint: {kind: keepalived, address: \"fd00::10\"}\n",
-			map[string]facts.Host{"cp1": on("10.0.0.11/24")},
+			map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24")},
 			[]string{"cp1: the host has no internal address in the IP family of the virtual IP fd00::10"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

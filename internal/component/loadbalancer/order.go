@@ -12,7 +12,7 @@ import (
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	// An API server that is being removed must release the port first.
 	list := []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name), component.APIServerGone(h.Name)}
-	if learnsLate(in, h) {
+	if waitsForNewAPIServers(in, h) {
 		list = append(list, component.NewAPIServers)
 	}
 	if in.Cluster.UsesEndpoint(h) && !in.Cluster.HoldsVIP(h) {
@@ -25,16 +25,16 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 // which also delays the removal of old ones. HAProxy assumes that a newly added server is healthy, and when the first
 // check fails it aborts the connections that it sent there or redispatched from there. A load balancer that is new, or
 // on a new control plane node, has no clients yet and need not wait.
-func learnsLate(in component.Context, h v1alpha1.Host) bool {
+func waitsForNewAPIServers(in component.Context, h v1alpha1.Host) bool {
 	f := in.Hosts[h.Name]
-	added := slices.Contains(h.Roles, v1alpha1.ControlPlane) && !component.Serves(f)
+	added := slices.Contains(h.Roles, v1alpha1.ControlPlane) && !component.HasAPIServer(f)
 	return in.Running && in.Cluster.Balancer(h) && f.Ways.Balancer && !added
 }
 
 // held reports whether some VRRP host can hold the virtual IP without first stopping its API server. It is also true if
 // no VRRP host is reachable or configured.
 func held(in component.Context) bool {
-	holders := in.Answered(in.Cluster.VRRPHosts())
+	holders := in.Reachable(in.Cluster.VRRPHosts())
 	return len(holders) == 0 ||
 		slices.ContainsFunc(holders, func(h v1alpha1.Host) bool { return !in.StopsAPIServer(h.Name) })
 }

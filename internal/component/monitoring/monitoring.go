@@ -37,7 +37,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: "Rebuild the bundle with \"kubewright bundle build\", or remove monitoring from the cluster file"}}
 	}
-	for _, h := range in.Answered(in.Cluster.Hosts) {
+	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		if wanted(in.Cluster, h) {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Needs:     []plan.Goal{component.Prepared(h.Name)},

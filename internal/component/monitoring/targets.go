@@ -26,7 +26,7 @@ func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 	const loopback = "127.0.0.1"
 	if c.HasAnyMember(h) { // fast path for most hosts, which avoids a scan of all other hosts
 		for _, e := range c.EtcdClusters() {
-			if e.Carries(h.Name) {
+			if e.HasHost(h.Name) {
 				list = append(list, source{e.Name, cluster.LoopbackOf(h), e.MetricsPort, false})
 			}
 		}

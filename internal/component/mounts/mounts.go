@@ -26,7 +26,7 @@ func Component() component.Component { return component.Component{Steps: Steps, 
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
-	for _, h := range in.Answered(in.Cluster.Hosts) {
+	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		f := in.Hosts[h.Name]
 		dirs := directories(in.Cluster, h, f)
 		problems = append(problems, findings(h.Name, f.Mounts, blockingHost(dirs))...)
@@ -86,7 +86,7 @@ func EtcdBlockers(e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Fin
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		f := hosts[name]
 		dir := f.Kubernetes.EtcdOf(e.Name).DataDir
-		if dir == "" && e.Carries(name) {
+		if dir == "" && e.HasHost(name) {
 			dir = e.DataDir
 		}
 		if dir != "" {

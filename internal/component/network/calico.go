@@ -115,25 +115,25 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeap
 func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	n := in.Cluster.Network
 	if !n.UsesCalico() {
-		return calicoLeaves(in), nil
+		return calicoRemovalSteps(in), nil
 	}
 	r, problems := releaseOf(in)
 	if len(problems) > 0 {
 		return nil, problems
 	}
-	var wrong error
+	var stepErr error
 	step := func(name string, list []map[string]any) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Needs: []plan.Goal{component.Access}}
 		objects, err := asObjects(in, calicoDataOwner, list)
 		for _, o := range objects {
 			s.Resources = append(s.Resources, o)
 		}
-		wrong = errors.Join(wrong, err)
+		stepErr = errors.Join(stepErr, err)
 		return s
 	}
 	definitions, pools := step(definitionsStep, r.definitions), step(poolsStep, calicoPools(n))
 	objects, err := calicoWorkloads(in, r)
-	if err = errors.Join(wrong, err); err != nil {
+	if err = errors.Join(stepErr, err); err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	nodes, others := calicoRollouts(in.Cluster, in.API)
@@ -170,11 +170,11 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // calicoRemovalSteps returns the steps that remove Calico if any node has a record of it. The workloads are removed
 // after the Pods that depend on Calico are replaced, and before Calico's state on the hosts is cleaned up.
-func calicoLeaves(in component.Context) []plan.Step {
+func calicoRemovalSteps(in component.Context) []plan.Step {
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
 		Resources: kubeapi.OnlyObjects(in.API, calicoOwner, nil), Needs: []plan.Goal{component.Access}}
 	var steps []plan.Step
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		k := in.Hosts[h.Name].Kubernetes
 		if k.Calico == nil {
 			continue

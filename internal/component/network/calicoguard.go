@@ -18,7 +18,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 	n := in.Cluster.Network
 	var had *facts.Calico
 	joined := false
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if k := in.Hosts[h.Name].Kubernetes; k.Joined {
 			joined, had = true, cmp.Or(had, k.Calico)
 		}

@@ -66,9 +66,9 @@ func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, e
 	for container := range calicoImages() {
 		values[container] = r.images[container]
 	}
-	roles, wrong := asObjects(in, calicoOwner, r.roles)
+	roles, rolesErr := asObjects(in, calicoOwner, r.roles)
 	objects, err := kubeapi.ObjectsOf(in.API, calicoOwner, strings.Join(manifests, "---\n"), values)
-	return append(roles, objects...), errors.Join(wrong, err)
+	return append(roles, objects...), errors.Join(rolesErr, err)
 }
 
 // calicoEnv returns the environment of calico-node (docs.tigera.io/calico/3.28/reference/configure-calico-node).

@@ -20,7 +20,7 @@ var flannelManifest string
 
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
-		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
+		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, syncPodCIDR: flannelSubnet,
 		rollouts: flannelRollouts, hint: "check that flannel is running on both nodes",
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
@@ -114,7 +114,7 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 const flannelConflist = "10-flannel.conflist"
 
 // flannelSubnet returns a resource that makes flannel pick up the new Pod CIDR of a re-registered node.
-func flannelTold(in component.Context, h v1alpha1.Host) resource.Resource {
+func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
 	return kubeapi.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
 }
 

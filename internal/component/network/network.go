@@ -52,9 +52,9 @@ type plugin struct {
 	// files returns the plugin's resources on a node, including the CNI configuration. It may be nil.
 	files func(in component.Context, h v1alpha1.Host) []resource.Resource
 	// syncPodCIDR returns a resource that gives the plugin on a node its current Pod CIDR. It may be nil.
-	told func(in component.Context, h v1alpha1.Host) resource.Resource
+	syncPodCIDR func(in component.Context, h v1alpha1.Host) resource.Resource
 	// needsNodeObject is true if the files depend on the Node object.
-	ofNode bool
+	needsNodeObject bool
 	// ownAddresses is true if the plugin has its own IPAM and ignores the node's Pod CIDR.
 	ownAddresses bool
 	// rollouts returns the workloads among its objects. It may be nil.
@@ -77,7 +77,7 @@ func pluginOf(c *cluster.Cluster) plugin {
 	case v1alpha1.Calico:
 		return calico(c)
 	case v1alpha1.Routed:
-		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted,
+		return plugin{configuration: routedConflist, files: routedFiles, needsNodeObject: true, problems: routesWanted,
 			hint: "check that your routers have the routes printed by \"kubewright network routes\""}
 	}
 	return plugin{hint: "check the logs of your network plugin on both nodes"}
@@ -119,7 +119,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
 		return steps, problems
 	}
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if in.Cluster.Network.UsesCalico() {
 			steps = append(steps, calicoRecord(in, h))
 		}
@@ -138,7 +138,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // configuration returns the step that writes the CNI configuration on a node.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep}, Needs: []plan.Goal{component.Prepared(h.Name)}}
-	if p.ofNode {
+	if p.needsNodeObject {
 		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
 	}
 	if p.files != nil {
@@ -175,8 +175,8 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()}
 		return s
 	}
-	if p.told != nil {
-		s.Resources = append(s.Resources, p.told(in, h))
+	if p.syncPodCIDR != nil {
+		s.Resources = append(s.Resources, p.syncPodCIDR(in, h))
 	}
 	s.Resources = append(s.Resources, kubeapi.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,

@@ -119,7 +119,7 @@ func routedConfiguration(mtu int) string {
 }
 
 // tableOf returns the nftables family of a prefix, and that family's multicast range, which is never masqueraded.
-func tableOf(p netip.Prefix) (family, many string) {
+func tableOf(p netip.Prefix) (family, multicast string) {
 	if p.Addr().Is4() {
 		return "ip", "224.0.0.0/4"
 	}
@@ -146,7 +146,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 		"# Kubewright wrote this, and writes it again when it is changed here: it follows the network of the cluster " +
 			"file.")
 	for _, pods := range prefixes(c.Network.PodRanges) {
-		family, many := tableOf(pods)
+		family, multicast := tableOf(pods)
 		line("table %s %s", family, masqueradeTable)
 		line("delete table %s %s", family, masqueradeTable)
 		line("table %s %s {", family, masqueradeTable)
@@ -154,7 +154,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 		line("        type nat hook postrouting priority 100; policy accept;")
 		line("        %s saddr != %s return", family, pods)
 		line("        %s daddr %s return", family, pods)
-		line("        %s daddr %s return", family, many)
+		line("        %s daddr %s return", family, multicast)
 		for _, p := range prefixes(c.Network.Routed.Unmasqueraded) {
 			if p.Addr().Is4() == pods.Addr().Is4() {
 				line("        %s daddr %s return", family, p)

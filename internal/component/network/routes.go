@@ -78,7 +78,7 @@ func asTable(out io.Writer, routes []Route) error {
 // asCommands prints idempotent ip-route(8) commands for a Linux router.
 func asCommands(out io.Writer, routes []Route) error {
 	return lines(out, routes, func(r Route) string {
-		return fmt.Sprintf("ip %sroute replace %s via %s", six(r, "-6 "), r.To, r.Via)
+		return fmt.Sprintf("ip %sroute replace %s via %s", ifIPv6(r, "-6 "), r.To, r.Via)
 	})
 }
 
@@ -129,7 +129,7 @@ func lines(out io.Writer, routes []Route, line func(Route) string) error {
 }
 
 // ifIPv6 returns text for an IPv6 route, and "" otherwise.
-func six(r Route, text string) string {
+func ifIPv6(r Route, text string) string {
 	if r.To.Addr().Is6() {
 		return text
 	}

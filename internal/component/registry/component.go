@@ -33,8 +33,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // ensures returns the probes that the step waits for. They make a host finish replication before the next one is
 // restarted.
 func ensures(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
-	return []resource.Probe{systemd.UnitActive{Name: Unit}, answers(c, h, "registry", registry.ReadyPath),
-		answers(c, h, "registry replication", registry.ReplicatedPath)}
+	return []resource.Probe{systemd.UnitActive{Name: Unit}, httpsProbe(c, h, "registry", registry.ReadyPath),
+		httpsProbe(c, h, "registry replication", registry.ReplicatedPath)}
 }
 
 // probes adds a check of the peers to ensures. The step omits that check, because it must not fail when another host is
@@ -43,10 +43,10 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !cluster.IsRegistry(h) {
 		return nil
 	}
-	return append(ensures(c, h), answers(c, h, "registry peers", registry.PeersPath))
+	return append(ensures(c, h), httpsProbe(c, h, "registry peers", registry.PeersPath))
 }
 
-func answers(c *cluster.Cluster, h v1alpha1.Host, name, path string) resource.Probe {
+func httpsProbe(c *cluster.Cluster, h v1alpha1.Host, name, path string) resource.Probe {
 	return systemd.HTTPAnswers{Name: name, URL: "https://" + c.RegistryAt(h) + path, CA: cluster.RegistryCA,
 		ServerName: h.Name}
 }

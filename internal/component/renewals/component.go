@@ -29,7 +29,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
-	if c.Carries(h) || cluster.IsRegistry(h) {
+	if c.RunsStaticPods(h) || cluster.IsRegistry(h) {
 		list = append(list, systemd.Activates{Name: timerUnit})
 	}
 	if signs(c, h) {
@@ -41,7 +41,7 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
 func hasKeys(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
 
 // signingClients returns the hosts that have certificates to renew but no CA keys.
-func askers(c *cluster.Cluster) []v1alpha1.Host {
+func signingClients(c *cluster.Cluster) []v1alpha1.Host {
 	list := c.With(v1alpha1.RegistryRole)
 	for _, e := range c.EtcdClusters() {
 		list = append(list, e.Hosts...)
@@ -49,4 +49,4 @@ func askers(c *cluster.Cluster) []v1alpha1.Host {
 	return slices.DeleteFunc(list, hasKeys)
 }
 
-func signs(c *cluster.Cluster, h v1alpha1.Host) bool { return hasKeys(h) && len(askers(c)) > 0 }
+func signs(c *cluster.Cluster, h v1alpha1.Host) bool { return hasKeys(h) && len(signingClients(c)) > 0 }

@@ -35,7 +35,7 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 	byHost := certifying(others)
 	// Registries on control plane nodes request no certificates, but their peers need the recorded addresses while they
 	// are unreachable.
-	recorded := slices.Concat(askers(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
+	recorded := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
 	granted := permissions{grants: grants(in, byHost), sources: source.Allowed(in.Cluster, in.Hosts, recorded)}
 	for _, h := range in.Cluster.Hosts {
 		if len(byHost[h.Name]) == 0 {
@@ -74,7 +74,7 @@ func certifying(steps []plan.Step) map[string][]plan.Step {
 // grants returns the certificate requests that control plane nodes sign for other hosts, by host and resource ID.
 func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[string]pki.Request {
 	all, records := map[string]map[string]pki.Request{}, source.Recorded(in.Cluster, in.Hosts)
-	for _, h := range askers(in.Cluster) {
+	for _, h := range signingClients(in.Cluster) {
 		steps := byHost[h.Name]
 		_, answered := in.Hosts[h.Name]
 		if !answered {
@@ -114,11 +114,11 @@ func ifReachable(in component.Context, host string) (steps []plan.Step) {
 // step returns the renewal step for a host. It runs after the steps that it is derived from, so that the timer never
 // carries out a change that failed during an apply.
 func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (plan.Step, error) {
-	told, err := settings(in, h, from, granted)
+	hostSettings, err := settings(in, h, from, granted)
 	if err != nil {
 		return plan.Step{}, err
 	}
-	text, err := json.MarshalIndent(told, "", "  ")
+	text, err := json.MarshalIndent(hostSettings, "", "  ")
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -132,8 +132,8 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 	for _, other := range from {
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {
-			if there, ok := r.(files.OwnProgram); ok { // reuse the copy that the backup step installs
-				program, s.Resources = there, nil
+			if existing, ok := r.(files.OwnProgram); ok { // reuse the copy that the backup step installs
+				program, s.Resources = existing, nil
 			}
 		}
 	}

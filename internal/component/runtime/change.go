@@ -89,7 +89,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy: "Keep runtime.name: " + from.Name +
 				" until the upgrade is complete, and change the runtime afterwards"}
 	}
-	if refusal := ownDockerInTheWay(in, h); refusal != nil {
+	if refusal := externalDockerConflict(in, h); refusal != nil {
 		return *refusal
 	}
 	if strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/") {

@@ -28,9 +28,9 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	r, f := in.Cluster.RuntimeOf(h), in.Hosts[h.Name]
 	var list []plan.Finding
 	if r.Docker.External {
-		list = append(unfitDocker(in.Cluster, f), ignoredByOwnDocker(in.Cluster, r, f)...)
+		list = append(checkExternalDocker(in.Cluster, f), ignoredByOwnDocker(in.Cluster, r, f)...)
 	} else {
-		list = append(dockerInTheWay(r, f.Docker), ignoredMirrors(in.Cluster)...)
+		list = append(bundledDockerConflicts(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
 	if f.Kubernetes.Runtime != v1alpha1.Docker { // warn only before the host first uses Docker
 		list = append(list, plan.Finding{Message: "cri-dockerd implements the CRI of Kubernetes 1.30, so Pods " +
@@ -45,7 +45,7 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 }
 
 // bundledDockerConflicts returns the findings that prevent installing the bundle's Docker as configured.
-func dockerInTheWay(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
+func bundledDockerConflicts(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
 	switch {
 	case d.External:
 		return []plan.Finding{{Blocks: true,
@@ -84,7 +84,7 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 }
 
 // checkExternalDocker returns the findings that prevent a host's own Docker from running Pods.
-func unfitDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
+func checkExternalDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
 	d := f.Docker
 	// do not block a host that already uses it, so that it can be repaired
 	unfit := func(message, remedy string) {

@@ -35,7 +35,7 @@ func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 
 // externalDockerConflict returns a blocking finding if a host's own Docker conflicts with the configured runtime or its
 // root directory, and nil otherwise.
-func ownDockerInTheWay(in component.Context, h v1alpha1.Host) *plan.Finding {
+func externalDockerConflict(in component.Context, h v1alpha1.Host) *plan.Finding {
 	to, d := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Docker
 	switch {
 	case !d.External || to.Name == v1alpha1.Docker:

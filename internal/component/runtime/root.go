@@ -24,7 +24,7 @@ func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	if f.Kubernetes.KubeletVersion != "" {
 		goals = append(goals, component.Kubelet(h.Name))
 	}
-	if component.Serves(f) {
+	if component.HasAPIServer(f) {
 		goals = append(goals, component.APIServer(h.Name))
 	}
 	if f.Kubernetes.Manifests[facts.MainEtcd+".yaml"] != "" {
@@ -39,7 +39,7 @@ func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 // moveFinding returns a warning about the disruption that moving runtime.root causes, or a finding that blocks the
 // move.
 func moveFinding(in component.Context, h v1alpha1.Host) plan.Finding {
-	if refusal := ownDockerInTheWay(in, h); refusal != nil {
+	if refusal := externalDockerConflict(in, h); refusal != nil {
 		return *refusal
 	}
 	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(

@@ -39,12 +39,12 @@ func daemonOf(in component.Context, f facts.Host) daemon {
 
 // otherDaemons are competing time daemons, which would fight with chrony over the clock. They are declared as stopped
 // even if they are not running. Otherwise the next run would drop the resource and restore them.
-var others = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service", "openntpd.service"}
+var otherDaemons = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service", "openntpd.service"}
 
 // resources returns the resources that run chrony with the given configuration.
 func (d daemon) resources(configuration string) []resource.Resource {
 	var list []resource.Resource
-	for _, unit := range others {
+	for _, unit := range otherDaemons {
 		list = append(list, systemd.Unit{Name: unit})
 	}
 	config := files.NewFile(d.config, configuration)
@@ -103,7 +103,7 @@ WantedBy=multi-user.target
 // upstream server is reachable, the local clock is authoritative, which chronyc does not count as synchronized. Other
 // hosts must have selected a source and have at most 2 seconds left to correct. chronyc checks once, and the probe is
 // retried.
-func (d daemon) right(serves bool) systemd.Answers {
+func (d daemon) syncProbe(serves bool) systemd.Answers {
 	if serves {
 		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}}
 	}

@@ -15,13 +15,13 @@ const maxOffset = 2 * time.Second
 
 // skewed reports whether a host's clock differs from the workstation's by more than maxOffset, even allowing for
 // measurement error.
-func off(f facts.Host) bool { return f.ClockOffset.Abs()-f.ClockError/2 > maxOffset }
+func skewed(f facts.Host) bool { return f.ClockOffset.Abs()-f.ClockError/2 > maxOffset }
 
 // Problems returns findings about clock skew and missing time synchronization.
 func Problems(in Input) []plan.Finding {
 	servers := Servers(in)
 	var list []plan.Finding
-	ours, ourProblem := oursIsOff(in)
+	ours, ourProblem := workstationSkewed(in)
 	if ours {
 		list = append(list, ourProblem)
 	}
@@ -30,8 +30,8 @@ func Problems(in Input) []plan.Finding {
 		if !answered {
 			continue
 		}
-		is := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
-		wrong := off(f) && !ours
+		skew := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
+		wrong := skewed(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
 		if follows && !in.HasHostImages() && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
@@ -43,29 +43,29 @@ func Problems(in Input) []plan.Finding {
 		switch {
 		case wrong && follows && len(t.Servers) > 0:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
-				Message: is + "; chrony will correct it"})
+				Message: skew + "; chrony will correct it"})
 		case wrong && follows && serves(servers, h):
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and the host would serve this time to the others",
+				Message: skew + ", and the host would serve this time to the others",
 				Remedy:  "Correct the host's clock first, or set timeSync.servers"})
-		case wrong && follows && someRight(in, servers):
+		case wrong && follows && anyServerCorrect(in, servers):
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
-				Message: is + "; chrony will correct it"})
+				Message: skew + "; chrony will correct it"})
 		case wrong && follows:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and no time server in the cluster is known to have the correct time",
+				Message: skew + ", and no time server in the cluster is known to have the correct time",
 				Remedy:  "Correct the clocks of the cluster's time servers first, or set timeSync.servers"})
 		case wrong && !f.SetClock:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and cannot be set from inside the host",
+				Message: skew + ", and cannot be set from inside the host",
 				Remedy:  "Correct the clock of the machine that runs this host"})
 		case wrong && t.Mode == chrony:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and there is no time server for the host",
+				Message: skew + ", and there is no time server for the host",
 				Remedy:  "Set timeSync.servers or timeSync.serverHosts, or correct the host's clock"})
 		case wrong:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and timeSync does not manage it",
+				Message: skew + ", and timeSync does not manage it",
 				Remedy:  "Correct the host's clock, or set timeSync.servers"})
 		case t.Mode == chrony && !f.SetClock:
 			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
@@ -93,16 +93,16 @@ func serves(servers []v1alpha1.Host, h v1alpha1.Host) bool {
 }
 
 // anyServerCorrect reports whether any reachable time server agrees with the workstation's clock.
-func someRight(in Input, servers []v1alpha1.Host) bool {
+func anyServerCorrect(in Input, servers []v1alpha1.Host) bool {
 	return slices.ContainsFunc(servers, func(s v1alpha1.Host) bool {
 		f, answered := in.Hosts[s.Name]
-		return answered && !off(f)
+		return answered && !skewed(f)
 	})
 }
 
 // workstationSkewed reports whether the workstation's clock is the wrong one: several hosts agree with each other, and
 // none agrees with the workstation. If so, it also returns a finding.
-func oursIsOff(in Input) (bool, plan.Finding) {
+func workstationSkewed(in Input) (bool, plan.Finding) {
 	var first, last, slack time.Duration
 	n := 0
 	for _, h := range in.Cluster.Hosts {
@@ -110,7 +110,7 @@ func oursIsOff(in Input) (bool, plan.Finding) {
 		if !answered {
 			continue
 		}
-		if !off(f) {
+		if !skewed(f) {
 			return false, plan.Finding{}
 		}
 		if n == 0 {

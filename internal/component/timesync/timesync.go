@@ -32,10 +32,10 @@ const chrony = "chrony"
 // Steps returns a step for each reachable host that should run chrony, and findings about the clocks.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	servers := Servers(in)
-	var asked []plan.StepID // the time servers' steps, which other hosts wait for
+	var serverSteps []plan.StepID // the time servers' steps, which other hosts wait for
 	for _, s := range servers {
 		if _, answered := in.Hosts[s.Name]; answered {
-			asked = append(asked, plan.StepID{Host: s.Name, Name: Step})
+			serverSteps = append(serverSteps, plan.StepID{Host: s.Name, Name: Step})
 		}
 	}
 	serves := map[string]bool{}
@@ -52,11 +52,11 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Step},
 			Resources: d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
-			Ensures:   []resource.Probe{d.right(serves[h.Name])},
+			Ensures:   []resource.Probe{d.syncProbe(serves[h.Name])},
 			Needs:     []plan.Goal{component.Prepared(h.Name)},
 		}
-		if !serves[h.Name] && len(asked) > 0 {
-			s.Requires = []plan.Condition{{Name: "a host serves time", Of: asked, AtLeast: 1}}
+		if !serves[h.Name] && len(serverSteps) > 0 {
+			s.Requires = []plan.Condition{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}
 		}
 		steps = append(steps, s)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // handler implements the gRPC services of one member.
-type answers struct {
+type handler struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedKVServer
 	pb.UnimplementedMaintenanceServer
@@ -21,7 +21,7 @@ type answers struct {
 }
 
 // request describes a request, with the kind that SetFailure receives.
-type question struct {
+type request struct {
 	kind string
 	// alone is set if a member serves the request without quorum, and learner if a learner serves it.
 	alone, learner bool
@@ -31,7 +31,7 @@ type question struct {
 }
 
 // serve handles a request. Requests are serialized across the cluster.
-func answer[A any](a answers, q question, say func() (*A, error)) (*A, error) {
+func serve[A any](a handler, q request, say func() (*A, error)) (*A, error) {
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
 	if a.m.down {
@@ -53,7 +53,7 @@ func answer[A any](a answers, q question, say func() (*A, error)) (*A, error) {
 }
 
 // note records a requested change.
-func (c *Cluster) note(m *member, q question) {
+func (c *Cluster) note(m *member, q request) {
 	var what string
 	switch of := c.byID(q.of); {
 	case q.of == 0 && q.peerURLs == nil:
@@ -70,25 +70,25 @@ func (c *Cluster) note(m *member, q question) {
 	c.requests = append(c.requests, m.name+" "+q.kind+" "+what)
 }
 
-func (a answers) header() *pb.ResponseHeader {
+func (a handler) header() *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: 0xcdf818194e3a8c32, MemberId: a.m.id, RaftTerm: 2}
 }
 
 // members returns the member list in etcd's wire format.
-func (a answers) members() []*pb.Member {
+func (a handler) members() []*pb.Member {
 	var all []*pb.Member
 	for _, m := range a.c.members {
-		all = append(all, m.said())
+		all = append(all, m.proto())
 	}
 	return all
 }
 
-func (m *member) said() *pb.Member {
+func (m *member) proto() *pb.Member {
 	return &pb.Member{ID: m.id, Name: m.name, PeerURLs: m.peerURLs, ClientURLs: m.clientURLs(), IsLearner: m.learner}
 }
 
-func (a answers) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	return answer(a, question{kind: "status", alone: true, learner: true}, func() (*pb.StatusResponse, error) {
+func (a handler) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return serve(a, request{kind: "status", alone: true, learner: true}, func() (*pb.StatusResponse, error) {
 		s := &pb.StatusResponse{Header: a.header(), Version: "3.7.3", DbSize: a.m.size, DbSizeQuota: Quota,
 			DbSizeInUse: a.c.inUse, IsLearner: a.m.learner}
 		if lead := a.c.lead(); lead != nil {
@@ -105,10 +105,10 @@ func (a answers) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 
 // Range returns no keys. A request that requires a leader fails immediately if there is none (newUnaryInterceptor in
 // server/etcdserver/api/v3rpc/interceptor.go, etcd v3.7).
-func (a answers) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (a handler) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	asked, _ := metadata.FromIncomingContext(ctx)
 	wants := slices.Contains(asked.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
-	return answer(a, question{kind: "range", alone: r.Serializable || wants, learner: r.Serializable},
+	return serve(a, request{kind: "range", alone: r.Serializable || wants, learner: r.Serializable},
 		func() (*pb.RangeResponse, error) {
 			if wants && a.c.lead() == nil {
 				return nil, rpctypes.ErrGRPCNoLeader
@@ -117,16 +117,16 @@ func (a answers) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 		})
 }
 
-func (a answers) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	return answer(a, question{kind: "list", alone: !r.Linearizable}, func() (*pb.MemberListResponse, error) {
+func (a handler) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	return serve(a, request{kind: "list", alone: !r.Linearizable}, func() (*pb.MemberListResponse, error) {
 		return &pb.MemberListResponse{Header: a.header(), Members: a.members()}, nil
 	})
 }
 
 // MemberAdd accepts only learners. This and the following methods follow AddMember in server/etcdserver/server.go and
 // ValidateConfigurationChange in its api/membership/cluster.go.
-func (a answers) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
-	return answer(a, question{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
+func (a handler) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
+	return serve(a, request{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
 		voters, up := a.c.voters()
 		learners := len(a.c.members) - len(voters)
 		switch {
@@ -140,7 +140,7 @@ func (a answers) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.Membe
 			return nil, rpctypes.ErrGRPCTooManyLearners
 		}
 		added := a.c.add(r.PeerURLs)
-		return &pb.MemberAddResponse{Header: a.header(), Member: added.said(), Members: a.members()}, nil
+		return &pb.MemberAddResponse{Header: a.header(), Member: added.proto(), Members: a.members()}, nil
 	})
 }
 
@@ -151,8 +151,8 @@ func (c *Cluster) exists(but *member, peerURLs []string) bool {
 	})
 }
 
-func (a answers) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
-	return answer(a, question{kind: "promote", of: r.ID}, func() (*pb.MemberPromoteResponse, error) {
+func (a handler) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
+	return serve(a, request{kind: "promote", of: r.ID}, func() (*pb.MemberPromoteResponse, error) {
 		m := a.c.byID(r.ID)
 		switch {
 		case m == nil:
@@ -167,8 +167,8 @@ func (a answers) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*
 	})
 }
 
-func (a answers) MemberUpdate(_ context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
-	return answer(a, question{kind: "update", of: r.ID, peerURLs: r.PeerURLs}, func() (*pb.MemberUpdateResponse,
+func (a handler) MemberUpdate(_ context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
+	return serve(a, request{kind: "update", of: r.ID, peerURLs: r.PeerURLs}, func() (*pb.MemberUpdateResponse,
 		error) {
 		m := a.c.byID(r.ID)
 		switch {
@@ -182,8 +182,8 @@ func (a answers) MemberUpdate(_ context.Context, r *pb.MemberUpdateRequest) (*pb
 	})
 }
 
-func (a answers) MemberRemove(_ context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	return answer(a, question{kind: "remove", of: r.ID}, func() (*pb.MemberRemoveResponse, error) {
+func (a handler) MemberRemove(_ context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
+	return serve(a, request{kind: "remove", of: r.ID}, func() (*pb.MemberRemoveResponse, error) {
 		if err := a.c.remove(a.c.byID(r.ID)); err != nil {
 			return nil, err
 		}
@@ -217,8 +217,8 @@ func (c *Cluster) remove(m *member) error {
 	return nil
 }
 
-func (a answers) MoveLeader(_ context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	return answer(a, question{kind: "move leader", of: r.TargetID}, func() (*pb.MoveLeaderResponse, error) {
+func (a handler) MoveLeader(_ context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
+	return serve(a, request{kind: "move leader", of: r.TargetID}, func() (*pb.MoveLeaderResponse, error) {
 		to := a.c.byID(r.TargetID)
 		switch {
 		case a.c.lead() != a.m:

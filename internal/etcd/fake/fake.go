@@ -152,7 +152,7 @@ func (c *Cluster) start(m *member, name string) {
 		panic(err)
 	}
 	m.server, m.url = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server))), "https://"+listener.Addr().String()
-	a := answers{c: c, m: m}
+	a := handler{c: c, m: m}
 	pb.RegisterClusterServer(m.server, a)
 	pb.RegisterKVServer(m.server, a)
 	pb.RegisterMaintenanceServer(m.server, a)

@@ -29,8 +29,8 @@ func (c *Cluster) Corrupt(name string) {
 	c.alarms = append(c.alarms, &pb.AlarmMember{MemberID: c.named(name).id, Alarm: pb.AlarmType_CORRUPT})
 }
 
-func (a answers) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	return answer(a, question{kind: "compact", of: a.m.id}, func() (*pb.CompactionResponse, error) {
+func (a handler) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	return serve(a, request{kind: "compact", of: a.m.id}, func() (*pb.CompactionResponse, error) {
 		if a.c.inUse == a.c.live {
 			return nil, rpctypes.ErrGRPCCompacted
 		}
@@ -39,15 +39,15 @@ func (a answers) Compact(context.Context, *pb.CompactionRequest) (*pb.Compaction
 	})
 }
 
-func (a answers) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return answer(a, question{kind: "defragment", of: a.m.id, alone: true}, func() (*pb.DefragmentResponse, error) {
+func (a handler) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+	return serve(a, request{kind: "defragment", of: a.m.id, alone: true}, func() (*pb.DefragmentResponse, error) {
 		a.m.size = a.c.inUse
 		return &pb.DefragmentResponse{}, nil
 	})
 }
 
-func (a answers) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	return answer(a, question{kind: "alarm", of: r.MemberID}, func() (*pb.AlarmResponse, error) {
+func (a handler) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	return serve(a, request{kind: "alarm", of: r.MemberID}, func() (*pb.AlarmResponse, error) {
 		if r.Action == pb.AlarmRequest_DEACTIVATE {
 			a.c.alarms = slices.DeleteFunc(a.c.alarms,
 				func(m *pb.AlarmMember) bool { return m.MemberID == r.MemberID && m.Alarm == r.Alarm })

@@ -21,7 +21,7 @@ const (
 	// idlePercent is the usage below which a worker is idle.
 	idlePercent = 20
 	// minWorkers is the number of workers that always remain, so that one can fail.
-	fewest = 2
+	minWorkers = 2
 )
 
 // FindIdle returns the idle workers, least used first.
@@ -36,7 +36,7 @@ func FindIdle(workers []Worker) []Idle {
 	var idle []Idle
 	received := map[string]bool{}
 	for _, w := range workers {
-		if !w.Removable || w.percent() >= idlePercent || received[w.Node.Name] || len(staying) <= fewest {
+		if !w.Removable || w.percent() >= idlePercent || received[w.Node.Name] || len(staying) <= minWorkers {
 			continue
 		}
 		var others []bin

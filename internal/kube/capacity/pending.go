@@ -30,10 +30,10 @@ type Pods struct {
 }
 
 // maxNames is the number of names that Pods keeps.
-const named = 20
+const maxNames = 20
 
 func (l *Pods) add(p Pod) {
-	if l.Count++; l.Count <= named {
+	if l.Count++; l.Count <= maxNames {
 		l.Names = append(l.Names, p.name)
 	}
 }
@@ -70,7 +70,7 @@ func Place(starved []Pod, workers []Worker) Pending {
 	var empty []bin
 	var best map[string]bool
 	for _, w := range workers {
-		b, taken := w.another(), map[string]bool{}
+		b, taken := w.emptyCopy(), map[string]bool{}
 		empty = append(empty, b.clone())
 		for _, p := range starved {
 			if b.fits(p) {
@@ -98,7 +98,7 @@ func Place(starved []Pod, workers []Worker) Pending {
 }
 
 // emptyCopy returns a new worker like this one, with a different name and only the DaemonSet Pods.
-func (w Worker) another() bin {
+func (w Worker) emptyCopy() bin {
 	node := w.Node.DeepCopy()
 	node.Name = "(new)"
 	if node.Labels != nil {

@@ -11,10 +11,10 @@ import (
 
 // MaxSample is the number of workers examined for each of the two questions (pending Pods and idle workers). Their Pods
 // must be read, and a cluster may have a hundred times as many workers.
-const Most = 50
+const MaxSample = 50
 
 // Schedulable reports whether a node is Ready and not cordoned.
-func Takes(node *corev1.Node) bool {
+func Schedulable(node *corev1.Node) bool {
 	return !node.Spec.Unschedulable && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
@@ -28,7 +28,7 @@ func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.N
 	by := slices.Clone(nodes)
 	slices.Reverse(by)
 	slices.SortStableFunc(by, func(a, b *corev1.Node) int { return cmp.Compare(used[a.Name], used[b.Name]) })
-	for _, n := range by[:min(Most, len(by))] {
+	for _, n := range by[:min(MaxSample, len(by))] {
 		chosen[n.Name] = true
 	}
 	if kinds {
@@ -38,7 +38,7 @@ func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.N
 		})
 		seen := map[string]bool{}
 		for _, n := range by {
-			if kind := kindOf(n); !seen[kind] && len(seen) < Most {
+			if kind := kindOf(n); !seen[kind] && len(seen) < MaxSample {
 				seen[kind], chosen[n.Name] = true, true
 			}
 		}

@@ -57,7 +57,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 		object := (&unstructured.Unstructured{Object: a.objects[of]}).DeepCopy().Object
 		merge(object, map[string]any{
 			"status": map[string]any{"disruptionsAllowed": int64(b.Status.DisruptionsAllowed - 1)}})
-		a.keep(of, object)
+		a.store(of, object)
 	}
 	if _, failure := a.remove(ref, pod, options); failure != nil {
 		return nil, failure
@@ -105,7 +105,7 @@ func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOp
 		at := metav1.NewTime(time.Now().Add(time.Duration(grace) * time.Second))
 		u.SetDeletionTimestamp(&at)
 		u.SetDeletionGracePeriodSeconds(&grace)
-		a.keep(ref, u.Object)
+		a.store(ref, u.Object)
 	}
 	return u.Object, nil
 }

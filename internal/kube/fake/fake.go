@@ -108,7 +108,7 @@ func (a *API) Put(object string) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.keep(kube.RefOf(&unstructured.Unstructured{Object: o}), o)
+	a.store(kube.RefOf(&unstructured.Unstructured{Object: o}), o)
 }
 
 // SetLog sets the log of a Pod's containers.
@@ -151,7 +151,7 @@ func (a *API) Requests() []string {
 	return r
 }
 
-func (a *API) keep(r kube.Ref, o map[string]any) {
+func (a *API) store(r kube.Ref, o map[string]any) {
 	a.version++
 	u := unstructured.Unstructured{Object: o}
 	u.SetResourceVersion(strconv.Itoa(a.version))
@@ -198,7 +198,7 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 			return nil, f
 		}
 	}
-	ref, ok := refOf(r.URL.Path)
+	ref, ok := parsePath(r.URL.Path)
 	if !ok || path.Base(r.URL.Path) == "log" {
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound,
 			Message: "the server could not find the requested resource"}
@@ -281,11 +281,11 @@ func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[st
 		o = map[string]any{}
 	}
 	if r.Header.Get("Content-Type") == applyPatch {
-		own(o, u.Object, r.URL.Query().Get("fieldManager"))
+		setOwner(o, u.Object, r.URL.Query().Get("fieldManager"))
 	}
 	merge(o, u.Object)
 	if r.URL.Query().Get("dryRun") == "" {
-		a.keep(ref, o)
+		a.store(ref, o)
 	}
 	return o, nil
 }
@@ -295,7 +295,7 @@ const applyPatch = "application/apply-patch+yaml"
 
 // setOwner records the manager as the owner of the applied fields. It removes the fields that the manager owned but no
 // longer applies, even if another manager also owns them.
-func own(o, applied map[string]any, manager string) {
+func setOwner(o, applied map[string]any, manager string) {
 	named := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
 	// These fields have no owner.
 	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"}} {
@@ -314,7 +314,7 @@ func own(o, applied map[string]any, manager string) {
 			continue
 		}
 		were, _ := e["fieldsV1"].(map[string]any)
-		takeAway(o, were, fields)
+		removeUnowned(o, were, fields)
 	}
 	if len(fields) > 0 {
 		kept = append(kept, map[string]any{
@@ -336,13 +336,13 @@ func fieldsOf(o map[string]any) map[string]any {
 }
 
 // removeUnowned removes the fields that were owned before and are no longer owned.
-func takeAway(o, were, are map[string]any) {
+func removeUnowned(o, were, are map[string]any) {
 	for key, v := range were {
 		name := strings.TrimPrefix(key, "f:")
 		still, stays := are[key].(map[string]any)
 		below, _ := v.(map[string]any)
 		if m, ok := o[name].(map[string]any); ok && len(below) > 0 {
-			takeAway(m, below, still)
+			removeUnowned(m, below, still)
 			stays = stays || len(m) > 0
 		}
 		if !stays {
@@ -372,7 +372,7 @@ func merge(into, from map[string]any) {
 }
 
 // parsePath parses a request path: /api/v1/… or /apis/GROUP/VERSION/…, then [namespaces/NAMESPACE/]PLURAL[/NAME].
-func refOf(path string) (kube.Ref, bool) {
+func parsePath(path string) (kube.Ref, bool) {
 	p := strings.Split(strings.Trim(path, "/"), "/")
 	var version string
 	switch {

@@ -57,9 +57,9 @@ func Boot(init string) error {
 	}{
 		{"making mounts private", func() error { return propagation(unix.MS_PRIVATE) }},
 		{"mounting /sys", mountSys},
-		{"making cgroups writable", openControlGroups},
-		{"emulating sysctls", ownSysctls},
-		{"hiding the container host's swap and sysrq-trigger", hideOutside},
+		{"making cgroups writable", makeCgroupsWritable},
+		{"emulating sysctls", emulateSysctls},
+		{"hiding the container host's swap and sysrq-trigger", hideHostKernel},
 		{"resetting network defaults", networkDefaults},
 		{"making mounts shared, as systemd and the kubelet expect",
 			func() error { return propagation(unix.MS_SHARED) }},
@@ -67,7 +67,7 @@ func Boot(init string) error {
 		{"installing the seccomp filter for other architectures", forbidForeignCalls},
 		{"setting the parent-death signal",
 			func() error { return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0) }},
-		{"removing the boot program", vanish},
+		{"removing the boot program", removeBootProgram},
 	} {
 		if err := step.do(); err != nil {
 			return fmt.Errorf("%s: %w", step.what, err)
@@ -103,7 +103,7 @@ func mountSys() error {
 
 // makeCgroupsWritable remounts the cgroup trees read-write. The cgroup namespace is rooted at the machine's own cgroup,
 // so systemd and container runtimes in the machine manage real limits below it and cannot reach anything above.
-func openControlGroups() error {
+func makeCgroupsWritable() error {
 	const top = "/sys/fs/cgroup"
 	var fsinfo unix.Statfs_t
 	if err := unix.Statfs(top, &fsinfo); err != nil {
@@ -130,7 +130,7 @@ func openControlGroups() error {
 
 // emulateSysctls mounts plain files over every sysctl that is not namespaced. They can be read and written as on a
 // server, start with the kernel's defaults at each boot, and have no effect on the container host.
-func ownSysctls() error {
+func emulateSysctls() error {
 	const kernels, own = "/run/.kernel-sysctl", "/run/.own-sysctl"
 	if err := errors.Join(os.Mkdir(kernels, 0o700), os.Mkdir(own, 0o700)); err != nil {
 		return err
@@ -220,7 +220,7 @@ func startsWithAny(name string, beginnings []string) bool {
 
 // hideHostKernel masks /proc/swaps, which shows the container host's swap, and /proc/sysrq-trigger, which could reboot
 // that host.
-func hideOutside() error {
+func hideHostKernel() error {
 	const dir = "/run/.hide"
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -299,7 +299,7 @@ func forbidForeignCalls() error {
 }
 
 // removeBootProgram removes this binary from the machine's file system.
-func vanish() error {
+func removeBootProgram() error {
 	if err := unix.Unmount(Program, unix.MNT_DETACH); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func machine(t *testing.T, config, cpu, memory string) (*fake.Machine, *resource
 	m.DeclareUnit(systemd.KubeletUnit, true, true)
 	for path, content := range map[string]string{Config: config + "\n", CPU: cpu, Memory: memory} {
 		if content != "" {
-			resourcetest.Lay(t, env, path, content)
+			resourcetest.WriteFile(t, env, path, content)
 		}
 	}
 	return m, env

@@ -38,7 +38,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	if is.Memory, err = readOne(env, Memory); err != nil {
 		return is, err
 	}
-	content, err := resource.ReadIfThere(env, Config)
+	content, err := resource.ReadIfExists(env, Config)
 	if err != nil || content == nil && is == (facts.Checkpoints{}) {
 		return is, err
 	}

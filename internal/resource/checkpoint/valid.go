@@ -68,7 +68,7 @@ func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		return err
 	}
 	for _, p := range v.EndFirst {
-		if err := resource.EndStaticPod(ctx, env, p); err != nil {
+		if err := resource.StopStaticPod(ctx, env, p); err != nil {
 			return err
 		}
 	}

@@ -51,7 +51,7 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil || !c.IPv4 {
 		return o, err
 	}
-	routes, err := resource.ReadIfThere(env, "/proc/net/route")
+	routes, err := resource.ReadIfExists(env, "/proc/net/route")
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
 		o.Remedy = "Add a default route to the host's network configuration, or a route to 169.254.1.1 through any interface"
@@ -79,7 +79,7 @@ func (c Calico) Apply(ctx context.Context, env *resource.Env, o resource.Observe
 	if !c.Gone {
 		return c.file().Apply(ctx, env, o)
 	}
-	why, err := resource.Patiently(ctx, env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
 		pods, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "calico-node"})
 		if slices.ContainsFunc(pods, sandboxRuns) {
 			return "the calico-node Pod is still running", nil
@@ -108,7 +108,7 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 	// The kernel frees deleted rules in the background, and their IP sets remain in use until then.
-	_, err := resource.Patiently(ctx, env, 100*time.Millisecond, 10*time.Second, func(context.Context) (string, error) {
+	_, err := resource.Poll(ctx, env, 100*time.Millisecond, 10*time.Second, func(context.Context) (string, error) {
 		if err := env.Kernel.RemoveIPSets("cali"); err != nil {
 			return "cannot remove a Calico IP set: " + err.Error(), nil
 		}

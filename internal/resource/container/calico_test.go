@@ -21,7 +21,7 @@ func TestCalicoGoes(t *testing.T) {
 	env := m.Env(nil)
 	m.SetLinks("eth0", "vxlan.calico")
 	m.SetRuntime(&fake.Runtime{})
-	m.SetProgram("iptables-nft-save", says(`*filter
+	m.SetProgram("iptables-nft-save", prints(`*filter
 :cali-FORWARD - [0:0]
 -A FORWARD -m comment --comment "cali:mp77cMpurHhyjLrM" -j MARK --set-xmark 0x10000/0x10000
 -A INPUT -p tcp --dport 179 -m comment --comment "cali-bgp: mine" -j ACCEPT

@@ -33,17 +33,19 @@ const (
 	podsDir = "/var/lib/kubelet/pods" // the kubelet's per-Pod directories, named by UID
 	// hostNetworkHeader starts the hosts file of a host-network Pod. Other Pods get a generated file rather than a
 	// copy.
-	ofHostNetwork = "# Kubernetes-managed hosts file (host network)."
+	hostNetworkHeader = "# Kubernetes-managed hosts file (host network)."
 )
 
 // apiClients lists the k8s-app labels of the Pods that reach the API server by name: Kubewright's own add-ons, and
 // third-party network plugins, which are given that name because they must work without Services. Traffic keeps flowing
 // while these Pods restart.
-var askers = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node",
+var apiClients = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node",
 	"calico-typha"}
 
 // appLabel returns a Pod's k8s-app label, or its app label, which flannel uses instead.
-func appOf(p *cri.PodSandbox) string { return cmp.Or(p.GetLabels()["k8s-app"], p.GetLabels()["app"]) }
+func appLabel(p *cri.PodSandbox) string {
+	return cmp.Or(p.GetLabels()["k8s-app"], p.GetLabels()["app"])
+}
 
 // ID identifies the resource by its host names.
 func (h HostsCopies) ID() resource.ID {
@@ -53,22 +55,22 @@ func (h HostsCopies) ID() resource.ID {
 // Observe returns, for each app that runs with a stale copy, how the copy differs.
 func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	old, err := h.old(ctx, env)
+	old, err := h.stalePods(ctx, env)
 	for pod, says := range old {
-		o.Values[appOf(pod)] = says
+		o.Values[appLabel(pod)] = says
 	}
 	return o, err
 }
 
 // stalePods returns the Pods that run with a stale copy, each with a description of the difference.
-func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
+func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
 	uids, err := env.Files.List(podsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("listing Pod directories: %w", err)
 	}
 	var suspects []string
 	for _, uid := range uids {
-		is, err := h.says(env, uid)
+		is, err := h.diffPodCopy(env, uid)
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +88,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 	old := map[*cri.PodSandbox]string{}
 	for _, p := range pods {
 		uid := p.GetLabels()["io.kubernetes.pod.uid"]
-		if !slices.Contains(suspects, uid) || !slices.Contains(askers, appOf(p)) {
+		if !slices.Contains(suspects, uid) || !slices.Contains(apiClients, appLabel(p)) {
 			continue
 		}
 		containers, err := env.CRI.Containers(ctx, p.GetId())
@@ -100,7 +102,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 			continue
 		}
 		// Read the copy again: the Pod may have restarted since the first read.
-		is, err := h.says(env, uid)
+		is, err := h.diffPodCopy(env, uid)
 		if err != nil {
 			return nil, err
 		}
@@ -113,19 +115,19 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 
 // diffPodCopy describes how a Pod's copy differs from the desired addresses. It returns "" if the copy matches or does
 // not exist.
-func (h HostsCopies) says(env *resource.Env, uid string) (string, error) {
+func (h HostsCopies) diffPodCopy(env *resource.Env, uid string) (string, error) {
 	f, err := files.ReadText(env, path.Join(podsDir, uid, "etc-hosts"))
-	return h.differs(f.Text), err
+	return h.diffCopy(f.Text), err
 }
 
 // diffCopy describes how a hosts file differs from the desired addresses. It returns "" if the file matches or is not a
 // host-network copy.
-func (h HostsCopies) differs(copied string) string {
-	if !strings.HasPrefix(copied, ofHostNetwork) {
+func (h HostsCopies) diffCopy(copied string) string {
+	if !strings.HasPrefix(copied, hostNetworkHeader) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.Addresses)) {
-		want, has := h.Addresses[name], addressesOf(copied, name)
+		want, has := h.Addresses[name], managedAddresses(copied, name)
 		switch {
 		case want == "" && len(has) > 0, want != "" && len(has) > 0 && !slices.Contains(has, want):
 			return "it resolves " + name + " to " + strings.Join(has, " ")
@@ -138,7 +140,7 @@ func (h HostsCopies) differs(copied string) string {
 
 // managedAddresses returns the addresses of name in Kubewright's blocks of a hosts file. Other lines belong to the user
 // and are ignored.
-func addressesOf(text, name string) []string {
+func managedAddresses(text, name string) []string {
 	var list []string
 	ours := false
 	for line := range strings.Lines(text) {
@@ -166,7 +168,7 @@ func (h HostsCopies) Diff(o resource.Observed) []resource.Change {
 
 // Apply stops the containers of the Pods that have a stale copy.
 func (h HostsCopies) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	old, err := h.old(ctx, env)
+	old, err := h.stalePods(ctx, env)
 	if err != nil {
 		return err
 	}

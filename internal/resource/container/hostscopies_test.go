@@ -150,7 +150,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 		Pods: []*cri.PodSandbox{
 			{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": "flannel"}},
 		},
-		Containers: []*cri.Container{resourcetest.Runs("c1", "p1")},
+		Containers: []*cri.Container{resourcetest.RunningContainer("c1", "p1")},
 	})
 	h := container.HostsCopies{Addresses: map[string]string{"w1": "10.0.0.22"}}
 	says := func(changes int) {

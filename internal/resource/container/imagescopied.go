@@ -118,7 +118,7 @@ func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error 
 docker ` + dockerHost + ` image save "$id" | "$ctr" images import --local --all-platforms --index-name $new - &&
 "$ctr" images tag --local --force $new "$@" && "$ctr" images remove $new`
 	for n, i := range images {
-		env.Tell(fmt.Sprintf("copying %s (%d of %d)", i.lacking[0], n+1, len(images)))
+		env.ReportProgress(fmt.Sprintf("copying %s (%d of %d)", i.lacking[0], n+1, len(images)))
 		// containerd stores layers both compressed and unpacked.
 		if err := needSpareRoom(env, c.Root, 2*i.Size, "the copy of "+i.lacking[0]); err != nil {
 			return fmt.Errorf("%w, or remove unused images (\"docker image rm\")", err)

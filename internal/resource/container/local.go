@@ -79,7 +79,7 @@ func (l *Local) Close() {
 }
 
 // callCRI sends one request to a runtime.
-func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
+func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
 	context.Context, Q, ...grpc.CallOption) (A, error), q Q) (A, error) {
 	c, err := l.Conn(endpoint)
 	if err != nil {
@@ -120,7 +120,7 @@ func (e CRIError) Unwrap() error { return e.Err }
 
 // Version returns the runtime's name and version. It makes the same request that the kubelet makes first.
 func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
-	v, err := askCRI(ctx, l, cmp.Or(endpoint, l.InUse()), cri.RuntimeServiceClient.Version,
+	v, err := callCRI(ctx, l, cmp.Or(endpoint, l.InUse()), cri.RuntimeServiceClient.Version,
 		&cri.VersionRequest{})
 	if err != nil {
 		return "", err
@@ -130,7 +130,7 @@ func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 
 // Pods lists the Pod sandboxes that have the given labels.
 func (l *Local) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
-	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListPodSandbox,
+	list, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListPodSandbox,
 		&cri.ListPodSandboxRequest{Filter: &cri.PodSandboxFilter{LabelSelector: labels}})
 	return list.GetItems(), err
 }
@@ -138,21 +138,21 @@ func (l *Local) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodS
 // Network returns the path of a Pod's network namespace. It reads the sandbox's runtime-spec, which containerd and
 // CRI-O include in the verbose status.
 func (l *Local) Network(ctx context.Context, pod string) (string, error) {
-	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.PodSandboxStatus,
+	s, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.PodSandboxStatus,
 		&cri.PodSandboxStatusRequest{PodSandboxId: pod, Verbose: true})
 	if err != nil {
 		return "", err
 	}
-	if len(s.GetInfo()) == 0 && ownNetwork(s) {
+	if len(s.GetInfo()) == 0 && hasPodNetwork(s) {
 		return l.networkOfProcess(ctx, pod)
 	}
-	return networkOf(s)
+	return networkNamespace(s)
 }
 
 // networkOfProcess returns the network namespace of a sandbox's process. cri-dockerd has no verbose sandbox status, but
 // its sandboxes are containers, and it reports their PIDs.
 func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error) {
-	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
+	s, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
 		&cri.ContainerStatusRequest{ContainerId: pod, Verbose: true})
 	if err != nil {
 		return "", err
@@ -167,12 +167,12 @@ func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error
 	return fmt.Sprintf("/proc/%d/ns/net", info.PID), nil
 }
 
-func ownNetwork(s *cri.PodSandboxStatusResponse) bool {
+func hasPodNetwork(s *cri.PodSandboxStatusResponse) bool {
 	return s.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_POD
 }
 
-func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
-	if !ownNetwork(s) {
+func networkNamespace(s *cri.PodSandboxStatusResponse) (string, error) {
+	if !hasPodNetwork(s) {
 		return "", nil
 	}
 	var info struct {
@@ -195,21 +195,21 @@ func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
 
 // Containers lists the containers of one Pod.
 func (l *Local) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {
-	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListContainers,
+	list, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListContainers,
 		&cri.ListContainersRequest{Filter: &cri.ContainerFilter{PodSandboxId: pod}})
 	return list.GetContainers(), err
 }
 
 // Container returns the status of one container.
 func (l *Local) Container(ctx context.Context, container string) (*cri.ContainerStatus, error) {
-	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
+	s, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
 		&cri.ContainerStatusRequest{ContainerId: container})
 	return s.GetStatus(), err
 }
 
 // StopContainer stops a container. The runtime kills it if it has not exited within the grace period.
 func (l *Local) StopContainer(ctx context.Context, container string, within time.Duration) error {
-	_, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopContainer,
+	_, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopContainer,
 		&cri.StopContainerRequest{ContainerId: container, Timeout: int64(within.Seconds())})
 	return err
 }

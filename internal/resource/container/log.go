@@ -13,12 +13,12 @@ const logTail = 16 << 10
 
 // exitLogLines returns the lines at the end of a container's log that explain why it exited. It returns nil if the log
 // is unreadable, since logs are rotated and are deleted with their containers.
-func containerSaid(env *resource.Env, path string) []string {
+func exitLogLines(env *resource.Env, path string) []string {
 	all, _, err := readContainerLog(env, path, 0, logTail)
 	if err != nil {
 		return nil
 	}
-	return resource.Telling(all)
+	return resource.RelevantLines(all)
 }
 
 // parseLogLine returns a log line's text, appended to the partial text in begun for the same stream. It also reports

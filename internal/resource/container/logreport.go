@@ -106,15 +106,15 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		return LogFound{}, err
 	}
 	list := slices.DeleteFunc(slices.Clone(all),
-		func(c containerOf) bool { return c.GetMetadata().GetName() != r.Name })
+		func(c podContainer) bool { return c.GetMetadata().GetName() != r.Name })
 	// Any workload can name a container kube-proxy, so prefer the system namespaces.
-	rank := func(c containerOf) int { return slices.Index([]bool{true, false}, c.ofSystem()) }
-	slices.SortFunc(list, func(a, b containerOf) int {
+	rank := func(c podContainer) int { return slices.Index([]bool{true, false}, c.inSystemNamespace()) }
+	slices.SortFunc(list, func(a, b podContainer) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()))
 	})
 	if r.Previous && len(list) > 0 {
 		newest := list[0]
-		list = slices.DeleteFunc(list, func(c containerOf) bool {
+		list = slices.DeleteFunc(list, func(c podContainer) bool {
 			return c.GetState() != cri.ContainerState_CONTAINER_EXITED ||
 				c.pod.GetMetadata().GetName() != newest.pod.GetMetadata().GetName()
 		})
@@ -156,7 +156,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 	return f, nil
 }
 
-type containerOf struct {
+type podContainer struct {
 	*cri.Container
 	pod *cri.PodSandbox
 }
@@ -164,31 +164,31 @@ type containerOf struct {
 // systemNamespaces lists the namespaces in which Kubernetes, its add-ons and the Pod network run.
 var systemNamespaces = []string{"kube-system", "kube-flannel"}
 
-func (c containerOf) ofSystem() bool {
+func (c podContainer) inSystemNamespace() bool {
 	return slices.Contains(systemNamespaces, c.pod.GetMetadata().GetNamespace())
 }
 
 // source returns a human-readable description of the container.
-func (c containerOf) source() string {
+func (c podContainer) source() string {
 	return fmt.Sprintf("container %s of Pod %s/%s (%s, attempt %d)", c.GetMetadata().GetName(),
 		c.pod.GetMetadata().GetNamespace(), c.pod.GetMetadata().GetName(), state(c.Container),
 		c.GetMetadata().GetAttempt()+1)
 }
 
 // containers lists all containers on the machine.
-func containers(ctx context.Context, env *resource.Env) ([]containerOf, error) {
+func containers(ctx context.Context, env *resource.Env) ([]podContainer, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	var all []containerOf
+	var all []podContainer
 	for _, p := range pods {
 		list, err := env.CRI.Containers(ctx, p.GetId())
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range list {
-			all = append(all, containerOf{c, p})
+			all = append(all, podContainer{c, p})
 		}
 	}
 	return all, nil

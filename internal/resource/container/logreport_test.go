@@ -71,16 +71,16 @@ func TestLogReports(t *testing.T) {
 		Ended: map[string]*cri.ContainerStatus{"c1": {LogPath: "/var/log/1"}, "c2": {LogPath: "/var/log/2"},
 			"c3": {LogPath: "/var/log/3"}, "c5": {LogPath: "/var/log/5"}},
 	})
-	resourcetest.Lay(t, env, "/var/log/1", "T stderr F dies\n")
-	resourcetest.Lay(t, env, "/var/log/5", "T stderr F crashes\n")
-	resourcetest.Lay(t, env, "/var/log/2",
+	resourcetest.WriteFile(t, env, "/var/log/1", "T stderr F dies\n")
+	resourcetest.WriteFile(t, env, "/var/log/5", "T stderr F crashes\n")
+	resourcetest.WriteFile(t, env, "/var/log/2",
 		"T stderr F one\nT stderr P tw\nT stderr F o\nT stdout F three\nT stderr F fo")
 	l, err = look(container.LogReport{Name: "etcd", Lines: 2})
 	if err != nil || !reflect.DeepEqual(l.Lines, []string{"two", "three"}) ||
 		l.Source != "container etcd of Pod kube-system/etcd-m (running, attempt 2)" {
 		t.Errorf("%+v, %v", l, err)
 	}
-	resourcetest.Lay(t, env, "/var/log/2",
+	resourcetest.WriteFile(t, env, "/var/log/2",
 		"T stderr F one\nT stderr P tw\nT stderr F o\nT stdout F three\nT stderr F four\nT stdout F five\n")
 	if l, err = look(container.LogReport{Name: "etcd", Lines: 1, After: l.Cursor}); err != nil ||
 		!reflect.DeepEqual(l.Lines, []string{"four", "five"}) {

@@ -45,10 +45,10 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return append(list, NamedLog{Name: "containers", Problem: err.Error()}), ctx.Err()
 	}
-	slices.SortStableFunc(all, func(a, b containerOf) int { return cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()) })
+	slices.SortStableFunc(all, func(a, b podContainer) int { return cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()) })
 	seen := map[string]int{}
 	for _, c := range all {
-		if !c.ofSystem() {
+		if !c.inSystemNamespace() {
 			continue
 		}
 		// A static Pod has only one instance per machine, so its container name is unique.

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-func manifestOf(name, namespace string) string {
+func podManifest(name, namespace string) string {
 	return "apiVersion: v1\nkind: Pod\nmetadata: {name: " + name + ", namespace: " + namespace +
 		"}\nspec: {containers: [{name: c, image: i}]}\n"
 }
@@ -19,14 +19,14 @@ func manifestOf(name, namespace string) string {
 // TestManifestCopies checks that exactly the files that define the same Pod are moved away, whatever their names.
 func TestManifestCopies(t *testing.T) {
 	const dir = "/etc/kubernetes/manifests"
-	own := manifestOf("kube-scheduler", "kube-system")
+	own := podManifest("kube-scheduler", "kube-system")
 	files := map[string]string{
 		"kube-scheduler.yaml": own, "kube-scheduler.yaml.bak": own, "kube-scheduler.yaml~": own,
 		"a.json": `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"kube-scheduler",` +
 			`"namespace":"kube-system"},"spec":{"containers":[{"name":"c","image":"i"}]}}`,
 		".kube-scheduler.yaml.swp": own, "kube-scheduler.yaml.swp": "b0VIM\x00\x01",
-		"mine.yaml": manifestOf("mine", "kube-system"), "other.yaml": manifestOf("kube-scheduler", "default"),
-		"etcd.yaml": manifestOf("etcd", "kube-system"),
+		"mine.yaml": podManifest("mine", "kube-system"), "other.yaml": podManifest("kube-scheduler", "default"),
+		"etcd.yaml": podManifest("etcd", "kube-system"),
 	}
 	m := fake.New("m", nil)
 	env := m.Env(nil)
@@ -77,7 +77,7 @@ func TestManifestCopies(t *testing.T) {
 func TestNoManifestCopies(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
-	resourcetest.Write("/etc/kubernetes/manifests/etcd.yaml", manifestOf("etcd", "kube-system"))(t, m, env)
+	resourcetest.Write("/etc/kubernetes/manifests/etcd.yaml", podManifest("etcd", "kube-system"))(t, m, env)
 	m.Before = func(op string) error {
 		t.Errorf("unexpected operation %q", op)
 		return nil

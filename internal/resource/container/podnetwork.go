@@ -69,7 +69,7 @@ func (n PodNetwork) Empty(ctx context.Context, env *resource.Env, previous resou
 	if len(n.Cleanup) > 0 {
 		// A failure is only reported, because the command also fails when there is nothing to clean up.
 		if _, err := env.Output(ctx, n.Cleanup[0], n.Cleanup[1:]...); err != nil {
-			env.Tell(err.Error())
+			env.ReportProgress(err.Error())
 		}
 	}
 	for _, l := range n.Links {

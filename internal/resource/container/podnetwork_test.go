@@ -53,7 +53,7 @@ COMMIT
 COMMIT
 `
 
-func says(text string) fake.Program {
+func prints(text string) fake.Program {
 	return func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Stdout: text}, nil
 	}
@@ -65,8 +65,8 @@ func TestPodNetworkGoes(t *testing.T) {
 	m.SetLinks("lo", "eth0", "cni0", "flannel.1")
 	m.SetRoutes(netip.MustParsePrefix("10.244.3.0/24"), netip.MustParsePrefix("10.0.0.0/8"),
 		netip.MustParsePrefix("10.245.0.0/24"))
-	m.SetProgram("iptables-nft-save", says(savedRules))
-	m.SetProgram("ip6tables-nft-save", says("*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"))
+	m.SetProgram("iptables-nft-save", prints(savedRules))
+	m.SetProgram("ip6tables-nft-save", prints("*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"))
 	var restored string
 	m.SetProgram("iptables-nft-restore", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		b, err := io.ReadAll(c.Stdin)

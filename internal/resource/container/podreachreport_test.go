@@ -14,7 +14,7 @@ import (
 )
 
 // agedSandbox returns a sandbox of the given age. Its name is also its ID.
-func aged(namespace, name string, age int64, state cri.PodSandboxState) *cri.PodSandbox {
+func agedSandbox(namespace, name string, age int64, state cri.PodSandboxState) *cri.PodSandbox {
 	return &cri.PodSandbox{Id: name, Metadata: &cri.PodSandboxMetadata{Namespace: namespace, Name: name},
 		CreatedAt: 100 - age, State: state}
 }
@@ -29,7 +29,7 @@ func TestPodReachReport(t *testing.T) {
 		}
 		return list
 	}
-	onHost := aged("kube-system", "kube-proxy", 99, ready)
+	onHost := agedSandbox("kube-system", "kube-proxy", 99, ready)
 	for _, c := range []struct {
 		name       string
 		pods       []*cri.PodSandbox
@@ -41,20 +41,20 @@ func TestPodReachReport(t *testing.T) {
 		{name: "no Pods"},
 		{name: "only host-network Pods", pods: []*cri.PodSandbox{onHost}},
 		{name: "kube-system before older Pods",
-			pods: []*cri.PodSandbox{onHost, aged("shop", "web", 50, ready),
-				aged("kube-system", "coredns", 10, ready)}, want: "kube-system/coredns"},
-		{name: "oldest running Pod otherwise", pods: []*cri.PodSandbox{aged("shop", "new", 1, ready),
-			aged("shop", "old", 50, ready), aged("shop", "dead", 60, ended)}, want: "shop/old"},
+			pods: []*cri.PodSandbox{onHost, agedSandbox("shop", "web", 50, ready),
+				agedSandbox("kube-system", "coredns", 10, ready)}, want: "kube-system/coredns"},
+		{name: "oldest running Pod otherwise", pods: []*cri.PodSandbox{agedSandbox("shop", "new", 1, ready),
+			agedSandbox("shop", "old", 50, ready), agedSandbox("shop", "dead", 60, ended)}, want: "shop/old"},
 		{name: "restricted namespaces are skipped",
-			pods: []*cri.PodSandbox{aged("closed", "old", 50, ready),
-				aged("shop", "new", 1, ready)}, restricted: []string{"closed"}, want: "shop/new"},
-		{name: "only restricted namespaces", pods: []*cri.PodSandbox{aged("closed", "old", 50, ready)},
+			pods: []*cri.PodSandbox{agedSandbox("closed", "old", 50, ready),
+				agedSandbox("shop", "new", 1, ready)}, restricted: []string{"closed"}, want: "shop/new"},
+		{name: "only restricted namespaces", pods: []*cri.PodSandbox{agedSandbox("closed", "old", 50, ready)},
 			restricted: []string{"closed"}},
 		{name: "second Pod if the first has special networking",
-			pods:      []*cri.PodSandbox{aged("shop", "vpn", 50, ready), aged("shop", "web", 1, ready)},
+			pods:      []*cri.PodSandbox{agedSandbox("shop", "vpn", 50, ready), agedSandbox("shop", "web", 1, ready)},
 			unreached: map[string][]measure.Reached{"/netns/vpn": not(0, 1)}, want: "shop/web"},
-		{name: "the Pod that reaches more targets", pods: []*cri.PodSandbox{aged("shop", "a", 50, ready),
-			aged("shop", "b", 40, ready), aged("shop", "c", 30, ready)},
+		{name: "the Pod that reaches more targets", pods: []*cri.PodSandbox{agedSandbox("shop", "a", 50, ready),
+			agedSandbox("shop", "b", 40, ready), agedSandbox("shop", "c", 30, ready)},
 			unreached: map[string][]measure.Reached{"/netns/a": not(0),
 				"/netns/b": not(0, 1)}, want: "shop/a", missed: 1},
 	} {
@@ -88,7 +88,7 @@ func TestPodReachReport(t *testing.T) {
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil {
 		t.Error("Look succeeded without a container runtime")
 	}
-	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{aged("shop", "web", 1, ready)},
+	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{agedSandbox("shop", "web", 1, ready)},
 		Networks: map[string]string{"web": "/gone"}})
 	m.SetMeasured(fake.Measured{Err: errors.New("no such file")})
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil || !strings.Contains(err.Error(), "no such file") {

@@ -66,7 +66,7 @@ func (p PodRestart) Fire(ctx context.Context, env *resource.Env, _ []resource.ID
 	if o, err := p.Observe(ctx, env); err != nil || o.State == resource.Absent {
 		return err
 	}
-	return resource.EndStaticPod(ctx, env, resource.StaticPod{Name: p.Name})
+	return resource.StopStaticPod(ctx, env, resource.StaticPod{Name: p.Name})
 }
 
 // Ran returns false: the Pod is not restarted when the files that it reads are removed.

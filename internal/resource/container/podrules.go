@@ -32,7 +32,7 @@ func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name:
 
 // podsWithoutRules returns the Pods that are known to run without their rules. It ignores errors, so that a broken nft
 // or runtime does not block its own repair.
-func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
+func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	for _, q := range [][2]string{{"tables", r.App}, {"chains", r.Chain}} {
 		if list, err := env.Output(ctx, "nft", "list", q[0]); err != nil || strings.Contains(list, " "+q[1]) {
 			return nil
@@ -50,7 +50,7 @@ func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSand
 
 // Observe returns Absent if a Pod runs without its rules.
 func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if len(r.without(ctx, env)) > 0 {
+	if len(r.podsWithoutRules(ctx, env)) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
@@ -67,7 +67,7 @@ func (r PodRules) Diff(o resource.Observed) []resource.Change {
 
 // Apply stops the containers of the affected Pods.
 func (r PodRules) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	if err := resource.StopContainers(ctx, env, r.without(ctx, env), resource.StopTime); err != nil {
+	if err := resource.StopContainers(ctx, env, r.podsWithoutRules(ctx, env), resource.StopTime); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("stopping %s so that it re-creates its nftables rules: %w", r.App, err)}
 	}
 	return nil

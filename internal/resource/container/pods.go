@@ -65,13 +65,13 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	mounts, err := env.Kernel.Mounts()
 	return slices.DeleteFunc(mounts, func(m string) bool {
-		return !p.namespace(m) &&
+		return !p.isNamespaceMount(m) &&
 			!slices.ContainsFunc(p.Mounts, func(dir string) bool { return strings.HasPrefix(m, dir+"/") })
 	}), err
 }
 
 // isNamespaceMount reports whether path is the mount point of a Pod's network namespace.
-func (p Pods) namespace(path string) bool { return strings.HasPrefix(path, p.Namespaces) }
+func (p Pods) isNamespaceMount(path string) bool { return strings.HasPrefix(path, p.Namespaces) }
 
 // tasks lists the running containers.
 func (p Pods) tasks(env *resource.Env) ([]string, error) {
@@ -142,13 +142,13 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 		}
 	}
 	if len(tasks) > 0 {
-		env.Tell(fmt.Sprintf("stopping %d containers", len(tasks)))
+		env.ReportProgress(fmt.Sprintf("stopping %d containers", len(tasks)))
 	}
 	_, failed := env.Output(ctx, p.Remove[0], p.Remove[1:]...)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err := p.endFrozen(ctx, env); err != nil {
+	if err := p.killFrozen(ctx, env); err != nil {
 		return fmt.Errorf("stopping frozen containers: %w; %s", err, remedy)
 	}
 	tasks, err = p.tasks(env)
@@ -166,7 +166,7 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 
 // killFrozen kills the remains of containers whose start was interrupted by a kubelet restart. With cgroup v1 they can
 // stay frozen after the runtime has lost track of them. The runtime cleans up such remains when it starts.
-func (p Pods) endFrozen(ctx context.Context, env *resource.Env) error {
+func (p Pods) killFrozen(ctx context.Context, env *resource.Env) error {
 	if some, err := env.Kernel.Thaw(p.Slice); err != nil || !some {
 		return err
 	}
@@ -189,7 +189,7 @@ func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 		if err := env.Kernel.Unmount(m); err != nil {
 			return fmt.Errorf("unmounting %s: %w", m, err)
 		}
-		if p.namespace(m) {
+		if p.isNamespaceMount(m) {
 			if err := env.Files.Remove(m); err != nil {
 				return err
 			}

@@ -13,7 +13,7 @@ import (
 
 // withPodsRemoved stops the kubelet, removes all Pods, and calls do. If the kubelet was running, it is started again
 // even after an error.
-func (p Pods) whileGone(ctx context.Context, env *resource.Env, do func() error) (err error) {
+func (p Pods) withPodsRemoved(ctx context.Context, env *resource.Env, do func() error) (err error) {
 	kubelet, err := env.Systemd.Unit(ctx, p.Kubelet)
 	if err != nil {
 		return fmt.Errorf("querying systemd for %s: %w", p.Kubelet, err)
@@ -24,7 +24,7 @@ func (p Pods) whileGone(ctx context.Context, env *resource.Env, do func() error)
 			return err
 		}
 	}
-	endContainers(ctx, env)
+	stopGracefully(ctx, env)
 	if err := p.stop(ctx, env); err != nil {
 		return err
 	}
@@ -36,8 +36,8 @@ const maxGrace = 2 * time.Minute
 
 // stopGracefully stops all containers with their grace periods. etcd stops last, because an API server hangs without
 // it. Errors are ignored: the caller removes the remaining containers by force and checks the result.
-func endContainers(ctx context.Context, env *resource.Env) {
-	env.Tell("stopping Pods")
+func stopGracefully(ctx context.Context, env *resource.Env) {
+	env.ReportProgress("stopping Pods")
 	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
 	defer cancel()
 	pods, _ := env.CRI.Pods(ctx, nil)

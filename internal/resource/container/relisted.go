@@ -48,7 +48,7 @@ func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Obser
 		return fmt.Errorf("stopping kube-proxy: %w", err)
 	}
 	for _, name := range r.Pods {
-		if err := resource.EndStaticPod(ctx, env, resource.StaticPod{Name: name}); err != nil {
+		if err := resource.StopStaticPod(ctx, env, resource.StaticPod{Name: name}); err != nil {
 			return err
 		}
 	}

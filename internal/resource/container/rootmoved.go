@@ -49,10 +49,10 @@ type RootMoved struct {
 
 // spareMarker is the file that marks a directory that a move may empty: an unfinished copy or a former root. This
 // allows moving back to the former root.
-const spare = "/kubewright-spare-copy"
+const spareMarker = "/kubewright-spare-copy"
 
 func markSpare(env *resource.Env, dir string) error {
-	return env.Files.Write(dir+spare, resource.Attributes{Mode: 0o600}, strings.NewReader(""))
+	return env.Files.Write(dir+spareMarker, resource.Attributes{Mode: 0o600}, strings.NewReader(""))
 }
 
 // ID returns the same ID on every host.
@@ -64,7 +64,7 @@ func (RootMoved) Destructive() {}
 // Observe returns the old root in the value "from" if data has to be moved.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
-	config, err := resource.ReadIfThere(env, ConfigPath)
+	config, err := resource.ReadIfExists(env, ConfigPath)
 	from := RootIn(config)
 	if err != nil || from == "" || from == r.To {
 		return o, err
@@ -77,7 +77,7 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return o, err
 	}
-	if _, unmarked := env.Files.Stat(r.To + spare); taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
+	if _, unmarked := env.Files.Stat(r.To + spareMarker); taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
@@ -117,7 +117,7 @@ func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Obse
 	if err := r.tryOverlay(ctx, env, from); err != nil {
 		return err
 	}
-	return r.Pods.whileGone(ctx, env, func() error {
+	return r.Pods.withPodsRemoved(ctx, env, func() error {
 		err := env.Systemd.Stop(ctx, r.Pods.Runtime)
 		if err == nil {
 			err = r.move(ctx, env, from)
@@ -152,7 +152,7 @@ func needSpareRoom(env *resource.Env, dir string, needed int64, what string) err
 	for _, room := range rooms { // otherwise the kubelet evicts Pods and then deletes the unused images
 		needed += int64(room.Size / 100 * 15)
 	}
-	return resource.NeedRoom(env, dir, needed, what+", with 15 % of the disk left free,")
+	return resource.RequireDiskSpace(env, dir, needed, what+", with 15 % of the disk left free,")
 }
 
 // tryOverlay fails if containers could not start from the new root, for example on NFS. containerd itself would run
@@ -184,7 +184,7 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err := markSpare(env, r.To); err != nil {
 		return err
 	}
-	env.Tell("copying " + from + " to " + r.To)
+	env.ReportProgress("copying " + from + " to " + r.To)
 	// cp -a preserves the layers' hard links, whiteouts and extended attributes.
 	for _, command := range [][]string{{"cp", "-a", from + "/.", r.To}, {"sync", "-f", r.To}} {
 		if _, err := env.Output(ctx, command[0], command[1:]...); err != nil {
@@ -199,5 +199,5 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
 		return err
 	}
-	return errors.Join(env.Files.Remove(r.To+spare), markSpare(env, from))
+	return errors.Join(env.Files.Remove(r.To+spareMarker), markSpare(env, from))
 }

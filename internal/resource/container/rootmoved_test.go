@@ -13,12 +13,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-type diskOf struct {
+type fakeDisk struct {
 	resource.Measure
 	size uint64
 }
 
-func (d diskOf) Rooms(...string) ([]measure.Room, error) { return []measure.Room{{Size: d.size}}, nil }
+func (d fakeDisk) Rooms(...string) ([]measure.Room, error) {
+	return []measure.Room{{Size: d.size}}, nil
+}
 
 // Whether or not a move succeeds, the configured root is complete, and the runtime and the kubelet are running.
 func TestRootMoves(t *testing.T) {
@@ -46,10 +48,10 @@ func TestRootMoves(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)
 			m.SetProgram("crictl", removes(env, "a", "b"))
-			m.SetProgram("du", says(c.size+"\t/old/.\n"))
-			env.Measure = diskOf{size: c.disk}
-			m.SetProgram("cp", says(""))
-			m.SetProgram("sync", says(""))
+			m.SetProgram("du", prints(c.size+"\t/old/.\n"))
+			env.Measure = fakeDisk{size: c.disk}
+			m.SetProgram("cp", prints(""))
+			m.SetProgram("sync", prints(""))
 			resourcetest.All(resourcetest.Write("/old/meta.db", ""), resourcetest.Write(c.to+"/lost+found/x", ""),
 				resourcetest.Write(container.ConfigPath, "# Kubewright wrote this\nroot = \"/old\"\n"))(t, m, env)
 			for path, content := range c.there {

@@ -33,7 +33,7 @@ func (RuntimeChanged) Destructive() {}
 func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	var failed error
 	name := InUse(func(path string) []byte {
-		content, err := resource.ReadIfThere(env, path)
+		content, err := resource.ReadIfExists(env, path)
 		failed = errors.Join(failed, err)
 		return content
 	})
@@ -57,7 +57,7 @@ func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource
 	if _, err := env.CRI.Version(limited, to); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("%w; the Pods keep running in %s", err, r.From)}
 	}
-	return r.Pods.whileGone(ctx, env, func() error {
+	return r.Pods.withPodsRemoved(ctx, env, func() error {
 		if r.Unmount != "" {
 			if err := (Pods{Namespaces: r.Unmount}).unmount(env, resource.Observed{}); err != nil {
 				return err
@@ -75,7 +75,7 @@ func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource
 
 // replaceIn replaces text in a file, if the file exists.
 func replaceIn(env *resource.Env, path, from, to string) error {
-	content, err := resource.ReadIfThere(env, path)
+	content, err := resource.ReadIfExists(env, path)
 	if err != nil || len(content) == 0 {
 		return err
 	}

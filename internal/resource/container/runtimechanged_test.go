@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	byDocker     = "unix:///run/cri-dockerd.sock"
-	byContainerd = "unix:///run/containerd/containerd.sock"
+	dockerEndpoint     = "unix:///run/cri-dockerd.sock"
+	containerdEndpoint = "unix:///run/containerd/containerd.sock"
 )
 
 // Whether or not a switch succeeds, the kubelet is running. It uses the new runtime only if the old one has no
@@ -27,9 +27,9 @@ func TestRuntimeChanges(t *testing.T) {
 		answers         bool
 		end             []string
 	}{
-		{name: "success", uses: byContainerd, answers: true, end: []string{"a", "b"}},
-		{name: "the new runtime is down", err: "the Pods stay with docker", uses: byDocker},
-		{name: "a container does not stop", err: "1 containers run", uses: byDocker, answers: true, end: []string{"a"}},
+		{name: "success", uses: containerdEndpoint, answers: true, end: []string{"a", "b"}},
+		{name: "the new runtime is down", err: "the Pods stay with docker", uses: dockerEndpoint},
+		{name: "a container does not stop", err: "1 containers run", uses: dockerEndpoint, answers: true, end: []string{"a"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)
@@ -39,7 +39,7 @@ func TestRuntimeChanges(t *testing.T) {
 			}
 			const config = "/var/lib/kubelet/config.yaml"
 			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),
-				resourcetest.Write(config, "containerRuntimeEndpoint: "+byDocker+"\n"))(t, m, env)
+				resourcetest.Write(config, "containerRuntimeEndpoint: "+dockerEndpoint+"\n"))(t, m, env)
 			err := resource.Ensure(t.Context(), env,
 				container.RuntimeChanged{From: "docker", To: "containerd", Pods: pods})
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
@@ -59,10 +59,10 @@ func TestInUse(t *testing.T) {
 	const ours = "# Kubewright wrote this\nruntime-endpoint: "
 	for _, c := range []struct{ version, kubelet, crictl, want string }{
 		{"", "", "", ""},
-		{"", byDocker, byDocker, ""},
-		{"", byDocker, ours + byContainerd, "containerd"},
-		{"v1.37.1", byDocker, ours + byContainerd, "docker"},
-		{"v1.37.1", "", ours + byDocker, "docker"},
+		{"", dockerEndpoint, dockerEndpoint, ""},
+		{"", dockerEndpoint, ours + containerdEndpoint, "containerd"},
+		{"v1.37.1", dockerEndpoint, ours + containerdEndpoint, "docker"},
+		{"v1.37.1", "", ours + dockerEndpoint, "docker"},
 	} {
 		files := map[string]string{facts.KubeletVersionFile: c.version, "/var/lib/kubelet/config.yaml": c.kubelet,
 			container.CrictlConfig: c.crictl}
@@ -74,9 +74,9 @@ func TestInUse(t *testing.T) {
 
 func TestImagesThatContainerdLacks(t *testing.T) {
 	m, env := podHost(t, nil)
-	m.SetProgram("docker", says(`[{"RepoTags":["nginx:1"]},{"RepoTags":["team/app:2","r.example:5000/app:2"]},{},`+
+	m.SetProgram("docker", prints(`[{"RepoTags":["nginx:1"]},{"RepoTags":["team/app:2","r.example:5000/app:2"]},{},`+
 		`{"RepoDigests":["localhost/a@sha256:1"]},{"RepoTags":["registry.k8s.io/pause:3"]}]`))
-	m.SetProgram("ctr", says("docker.io/team/app:2\n"))
+	m.SetProgram("ctr", prints("docker.io/team/app:2\n"))
 	o, err := container.ImagesCopied{Ctr: "ctr", Own: []string{"registry.k8s.io/pause:3"}}.Observe(t.Context(), env)
 	want := []string{"docker.io/library/nginx:1", "localhost/a@sha256:1", "r.example:5000/app:2"}
 	if got := slices.Sorted(maps.Keys(o.Values)); err != nil || !slices.Equal(got, want) {

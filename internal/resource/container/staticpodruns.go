@@ -81,13 +81,13 @@ func (p StaticPodRuns) check(ctx context.Context, env *resource.Env) (string, er
 	case now.GetState() != cri.PodSandboxState_SANDBOX_READY:
 		return fmt.Sprintf("the %s Pod stopped, and the kubelet has not restarted it", p.Name), nil
 	}
-	return p.containers(ctx, env, now.GetId())
+	return p.checkContainers(ctx, env, now.GetId())
 }
 
 // checkContainers checks the containers of a sandbox. The latest attempt of each must be running. If it is not the
 // first attempt in this sandbox, it must also have run for longer than the restart back-off. A reboot creates a new
 // sandbox.
-func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod string) (string, error) {
+func (p StaticPodRuns) checkContainers(ctx context.Context, env *resource.Env, pod string) (string, error) {
 	list, err := env.CRI.Containers(ctx, pod)
 	if err != nil {
 		return "", err
@@ -113,11 +113,11 @@ func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod st
 		running := c.GetState() == cri.ContainerState_CONTAINER_RUNNING
 		switch {
 		case c.GetState() == cri.ContainerState_CONTAINER_EXITED:
-			return p.ended(ctx, env, c, ""), nil
+			return p.describeExit(ctx, env, c, ""), nil
 		case running && (before == nil || age < 0 || age > systemd.CrashPause):
 			// healthy; a negative age only means that the clock was set back
 		case before != nil:
-			return p.ended(ctx, env, before, ", and has just been restarted"), nil
+			return p.describeExit(ctx, env, before, ", and has just been restarted"), nil
 		default:
 			return fmt.Sprintf("container %s of %s is starting", name, p.Name), nil
 		}
@@ -127,7 +127,7 @@ func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod st
 
 // describeExit describes how a container exited, followed by since and the last log lines. Details that are unavailable
 // are omitted.
-func (p StaticPodRuns) ended(ctx context.Context, env *resource.Env, c *cri.Container, since string) string {
+func (p StaticPodRuns) describeExit(ctx context.Context, env *resource.Env, c *cri.Container, since string) string {
 	why := fmt.Sprintf("container %s of %s exited", c.GetMetadata().GetName(), p.Name)
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err == nil {
@@ -141,7 +141,7 @@ func (p StaticPodRuns) ended(ctx context.Context, env *resource.Env, c *cri.Cont
 	}
 	why += since
 	if path := status.GetLogPath(); path != "" {
-		if said := containerSaid(env, path); len(said) > 0 {
+		if said := exitLogLines(env, path); len(said) > 0 {
 			why += ": " + strings.Join(said, " | ")
 		}
 	}

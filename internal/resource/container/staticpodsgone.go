@@ -30,9 +30,9 @@ type StaticPodsGone struct {
 const (
 	// stopTimeout is how long the kubelet may take to stop the Pods: the default grace period of 30 seconds, plus the
 	// time to notice the removal.
-	endTime = time.Minute
+	stopTimeout = time.Minute
 	// pollInterval is the delay between two checks of a Pod's state.
-	endPause = 200 * time.Millisecond
+	pollInterval = 200 * time.Millisecond
 )
 
 // ID identifies the resource by the Pods' names.
@@ -113,8 +113,8 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 	}
 	var running []*cri.PodSandbox // as of the last successful query
 	var unseen error
-	why, err := resource.Patiently(ctx, env, endPause, endTime, func(ctx context.Context) (string, error) {
-		left, err := p.left(ctx, env)
+	why, err := resource.Poll(ctx, env, pollInterval, stopTimeout, func(ctx context.Context) (string, error) {
+		left, err := p.remaining(ctx, env)
 		if err != nil {
 			if ctx.Err() == nil {
 				unseen = err
@@ -128,7 +128,7 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 		if p.AtOnce {
 			err = resource.StopContainers(ctx, env, left, 0)
 		}
-		return "waiting for " + namesOf(left) + " to stop", err
+		return "waiting for " + joinPodNames(left) + " to stop", err
 	})
 	switch {
 	case err != nil || why == "":
@@ -137,11 +137,11 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 		return resource.TransientError{Err: fmt.Errorf("cannot determine whether %s stopped: %w", strings.Join(p.Names, ", "),
 			unseen)}
 	}
-	return p.end(ctx, env, running)
+	return p.forceStop(ctx, env, running)
 }
 
 // joinPodNames returns the Pods' full names, including the node suffix, separated by commas.
-func namesOf(pods []*cri.PodSandbox) string {
+func joinPodNames(pods []*cri.PodSandbox) string {
 	var names []string
 	for _, s := range pods {
 		names = append(names, s.GetMetadata().GetName())
@@ -150,7 +150,7 @@ func namesOf(pods []*cri.PodSandbox) string {
 }
 
 // remaining returns the sandboxes that are still running.
-func (p StaticPodsGone) left(ctx context.Context, env *resource.Env) ([]*cri.PodSandbox, error) {
+func (p StaticPodsGone) remaining(ctx context.Context, env *resource.Env) ([]*cri.PodSandbox, error) {
 	var all []*cri.PodSandbox
 	for _, name := range p.Names {
 		ready, err := p.ready(ctx, env, name)
@@ -163,12 +163,12 @@ func (p StaticPodsGone) left(ctx context.Context, env *resource.Env) ([]*cri.Pod
 }
 
 // forceStop stops, through the runtime, the containers that the kubelet did not stop.
-func (p StaticPodsGone) end(ctx context.Context, env *resource.Env, left []*cri.PodSandbox) error {
+func (p StaticPodsGone) forceStop(ctx context.Context, env *resource.Env, left []*cri.PodSandbox) error {
 	if err := resource.StopContainers(ctx, env, left, resource.StopTime); err != nil {
 		return err
 	}
 	return resource.TransientError{
 		Err: fmt.Errorf(
 			"the kubelet did not stop %s within %s after the manifests were removed, so the containers were "+
-				"stopped directly; see \"journalctl -u kubelet\"", namesOf(left), endTime)}
+				"stopped directly; see \"journalctl -u kubelet\"", joinPodNames(left), stopTimeout)}
 }

@@ -14,16 +14,16 @@ import (
 func TestStaticPodsReport(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
-	resourcetest.Lay(t, env, "/etc/kubernetes/manifests/kube-scheduler.yaml",
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-scheduler.yaml",
 		`{apiVersion: v1, kind: Pod, metadata: {name: kube-scheduler, namespace: kube-system, annotations: {kubewright.dev/manifest: d1}},
 		spec: {containers: [{name: kube-scheduler, image: "registry.k8s.io/kube-scheduler:v1.37.1"}]}}`)
-	resourcetest.Lay(t, env, "/etc/kubernetes/manifests/broken.yaml", "a: [")
-	resourcetest.Lay(t, env, "/etc/kubernetes/manifests/.kube-scheduler.yaml", "a copy")
-	resourcetest.Lay(t, env, "/etc/kubernetes/manifests/kube-scheduler-old.json",
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/broken.yaml", "a: [")
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/.kube-scheduler.yaml", "a copy")
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-scheduler-old.json",
 		`{apiVersion: v1, kind: Pod, metadata: {name: kube-scheduler, namespace: kube-system},
 		spec: {containers: [{image: old}]}}`)
 	for _, name := range []string{"proxy.yaml", "proxy.yaml.bak"} { // the user's own static Pod
-		resourcetest.Lay(t, env, "/etc/kubernetes/manifests/"+name,
+		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/"+name,
 			`{apiVersion: v1, kind: Pod, metadata: {name: proxy, namespace: web}, spec: {containers: [{image: p}]}}`)
 	}
 	report := container.StaticPodsReport{}

@@ -25,7 +25,7 @@ type StaticPodStarted struct {
 
 // startTimeout is how long a restarted kubelet may take to start a static Pod. With a hanging API server, 62 s were
 // measured.
-const startTime = 75 * time.Second
+const startTimeout = 75 * time.Second
 
 // ID identifies the resource by the Pod's name.
 func (p StaticPodStarted) ID() resource.ID {
@@ -78,14 +78,14 @@ func (p StaticPodStarted) Apply(ctx context.Context, env *resource.Env, _ resour
 	if err != nil {
 		return err
 	}
-	env.Tell("stopping containers of older manifests and restarting the kubelet")
+	env.ReportProgress("stopping containers of older manifests and restarting the kubelet")
 	if err := resource.StopContainers(ctx, env, old, resource.StopTime); err != nil {
 		return err
 	}
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting %s: %w", systemd.KubeletUnit, err)
 	}
-	why, err := resource.Patiently(ctx, env, endPause, startTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
 		if _, now, err := p.pods(ctx, env); err == nil && now {
 			return "", nil
 		}
@@ -94,7 +94,7 @@ func (p StaticPodStarted) Apply(ctx context.Context, env *resource.Env, _ resour
 	if err == nil && why != "" {
 		err = fmt.Errorf(
 			"the kubelet still has not started %s, %s after it was restarted; see \"journalctl -u kubelet\"",
-			p.Name, startTime)
+			p.Name, startTimeout)
 	}
 	return err
 }

@@ -58,7 +58,7 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 		if err != nil {
 			return resource.Observed{}, err
 		}
-		if a.key().was(o).State == resource.Present && o.Blocked == "" {
+		if a.key().observed(o).State == resource.Present && o.Blocked == "" {
 			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.outdated(&o, a.key(), key) {
 				o.Blocked = fmt.Sprintf(
 					"%s is not the key of the cluster's CA (%v). If the host belongs to another cluster, reset it "+
@@ -71,7 +71,7 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if a.crt().was(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) &&
+	if a.crt().observed(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) &&
 		!a.outdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
 			"%s is a different CA (%s) from the cluster's (%s). If the host belongs to another cluster, reset it "+
@@ -92,7 +92,7 @@ func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
 
 // Diff lists the missing and outdated files.
 func (a CA) Diff(o resource.Observed) []resource.Change {
-	if a.crt().was(o).State == resource.Absent {
+	if a.crt().observed(o).State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
 	changes := a.crt().changes(o)
@@ -104,7 +104,7 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 	if !a.Key {
 		return changes
 	}
-	if a.key().was(o).State == resource.Absent {
+	if a.key().observed(o).State == resource.Absent {
 		return append(changes, resource.Change{What: "key", Old: "absent", New: "present"})
 	}
 	return append(changes, a.key().changes(o)...)
@@ -114,9 +114,9 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 // does.
 func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if a.Key {
-		key, err := resource.ReadIfThere(env, a.key().path)
+		key, err := resource.ReadIfExists(env, a.key().path)
 		if err == nil && (key == nil || o.Value(a.key().name) != "") {
-			key, err = a.askKey(ctx, env)
+			key, err = a.fetchKey(ctx, env)
 		}
 		if err != nil {
 			return err
@@ -125,7 +125,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 			return err
 		}
 	}
-	certificate, err := resource.ReadIfThere(env, a.crt().path)
+	certificate, err := resource.ReadIfExists(env, a.crt().path)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 }
 
 // fetchKey fetches the CA key that the control plane nodes share.
-func (a CA) askKey(ctx context.Context, env *resource.Env) ([]byte, error) {
+func (a CA) fetchKey(ctx context.Context, env *resource.Env) ([]byte, error) {
 	key, err := env.Secret(ctx, a.ID(), a.Name+".key")
 	if err != nil {
 		return nil, fmt.Errorf("fetching the key of CA %s: %w", a.Name, err)

@@ -69,8 +69,8 @@ func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Ob
 	var err error
 	if o.State == resource.Absent || o.Value("problem") != "" {
 		certificate, key, err = certify(ctx, env, c.ID(), c.Request)
-	} else if certificate, err = resource.ReadIfThere(env, c.crt().path); err == nil {
-		key, err = resource.ReadIfThere(env, c.key().path)
+	} else if certificate, err = resource.ReadIfExists(env, c.crt().path); err == nil {
+		key, err = resource.ReadIfExists(env, c.key().path)
 	}
 	if err != nil {
 		return err

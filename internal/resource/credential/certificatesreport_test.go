@@ -19,9 +19,9 @@ func TestCertificatesReport(t *testing.T) {
 		t.Fatalf("a fresh machine has %v, %v", got, err)
 	}
 	ca := resourcetest.Ours()
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/ca.crt", string(ca.Certificate))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/ca.key", string(ca.Key))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/server.crt", "rubbish")
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.crt", string(ca.Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.key", string(ca.Key))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/server.crt", "rubbish")
 	k := credential.Kubeconfig{Path: "/etc/kubernetes/admin.conf", Cluster: "c", Server: "https://x:6443",
 		Request: pki.Request{CA: pki.Kubernetes, CommonName: "kubernetes-admin", Client: true, Algorithm: pki.ECDSAP256,
 			Validity: time.Hour}}
@@ -53,8 +53,8 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 	old, next := resourcetest.Ours(), resourcetest.NewCA()
 	leaf, _ := resourcetest.Pair(next, pki.Request{CommonName: "kube-apiserver", Server: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/ca.crt", string(old.Certificate)+string(next.Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.crt", string(old.Certificate)+string(next.Certificate))
 	found, err := credential.CertificatesReport{}.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ func authorityPath(name string) string { return PKIDir + "/" + name + ".crt" }
 
 // needCA reads a CA certificate that must already be installed.
 func needCA(env *resource.Env, name string) ([]byte, error) {
-	authority, err := resource.ReadIfThere(env, authorityPath(name))
+	authority, err := resource.ReadIfExists(env, authorityPath(name))
 	if err == nil && authority == nil {
 		err = fmt.Errorf("the CA certificate %s is missing on the host; it must be installed first", authorityPath(name))
 	}
@@ -26,7 +26,7 @@ func trusted(env *resource.Env, name, trust string) ([]byte, error) {
 	if trust != "" {
 		return []byte(trust), nil
 	}
-	return resource.ReadIfThere(env, authorityPath(name))
+	return resource.ReadIfExists(env, authorityPath(name))
 }
 
 // certificateProblem returns the reason why a certificate must be renewed, or "" if there is none.

@@ -68,7 +68,7 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return o, err
 	}
 	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
-	o.Values["content"] = cmp.Or(found.leads(k.Server, authority), "it was edited")
+	o.Values["content"] = cmp.Or(found.mismatch(k.Server, authority), "it was edited")
 	return o, err
 }
 
@@ -106,7 +106,7 @@ func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 
 // pair returns the certificate and key in the file.
 func (k Kubeconfig) pair(env *resource.Env) (certificate, key []byte, err error) {
-	text, err := resource.ReadIfThere(env, k.Path)
+	text, err := resource.ReadIfExists(env, k.Path)
 	if err != nil {
 		return nil, nil, err
 	}

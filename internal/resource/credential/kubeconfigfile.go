@@ -52,7 +52,7 @@ func readKubeconfig(text []byte) (kubeconfigFile, error) {
 }
 
 // mismatch explains why the kubeconfig does not use the given server and CA, or returns "" if it does.
-func (k kubeconfigFile) leads(server string, authority []byte) string {
+func (k kubeconfigFile) mismatch(server string, authority []byte) string {
 	switch {
 	case k.server != server:
 		return fmt.Sprintf("it points to %s instead of %s", k.server, server)

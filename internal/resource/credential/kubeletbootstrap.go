@@ -72,7 +72,7 @@ func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resou
 // problem returns the reason why the bootstrap file is invalid, or "" if it is valid.
 func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error) {
 	if text == nil {
-		return noneThere, nil
+		return problemAbsent, nil
 	}
 	found, err := readKubeconfig(text)
 	if err != nil {
@@ -81,11 +81,11 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if _, _, ok := SplitToken(found.user.Token); !ok {
 		return "it contains no token", nil
 	}
-	authority, err := resource.ReadIfThere(env, authorityPath(pki.Kubernetes))
+	authority, err := resource.ReadIfExists(env, authorityPath(pki.Kubernetes))
 	if err != nil {
 		return "", err
 	}
-	if why := found.leads(k.Server, authority); why != "" {
+	if why := found.mismatch(k.Server, authority); why != "" {
 		return why, nil
 	}
 	i, err := env.Files.Stat(bootstrapKubeletConf)
@@ -100,8 +100,8 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 
 // preventsBootstrap reports whether the kubelet has invalid credentials that it would use instead of the bootstrap
 // token.
-func inTheWay(o resource.Observed) bool {
-	return o.Value("certificate") != noneThere || o.Value("conf") == noPair
+func preventsBootstrap(o resource.Observed) bool {
+	return o.Value("certificate") != problemAbsent || o.Value("conf") == noPair
 }
 
 // Diff reports how the kubelet gets credentials if it has no valid ones.
@@ -109,16 +109,16 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.Value("certificate") == "":
 		return kubeletConfChanges(o)
-	case o.Value("token") == "" && !inTheWay(o):
+	case o.Value("token") == "" && !preventsBootstrap(o):
 		return k.file().changes(o)
 	}
 	c := resource.Change{What: "kubelet credentials", New: "by bootstrap token"}
 	switch {
-	case o.Value("certificate") != noneThere:
+	case o.Value("certificate") != problemAbsent:
 		c.Old, c.Why = "invalid", o.Value("certificate")
 	case o.Value("conf") == noPair:
 		c.Old, c.Why = "invalid", o.Value("conf")
-	case o.Value("token") != noneThere:
+	case o.Value("token") != problemAbsent:
 		c.Old, c.New, c.Why = "by bootstrap token", "by a new bootstrap token", o.Value("token")
 	}
 	return []resource.Change{c}
@@ -150,7 +150,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 		bytes.NewReader(text)); err != nil {
 		return err
 	}
-	if !inTheWay(o) {
+	if !preventsBootstrap(o) {
 		return nil
 	}
 	if err := env.Files.Remove(currentPair); err != nil {

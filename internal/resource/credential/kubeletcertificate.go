@@ -34,7 +34,7 @@ func (k KubeletCertificate) Requested() pki.Request { return k.Request }
 
 // Observe records whether the certificate is "outdated".
 func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	pair, err := resource.ReadIfThere(env, kubeletPair(k.use(), "current"))
+	pair, err := resource.ReadIfExists(env, kubeletPair(k.use(), "current"))
 	o := resource.Observed{State: resource.Present}
 	if pair != nil && !pki.SignedByFirst(pair, []byte(k.Request.Trust)) {
 		o.Values = map[string]string{"outdated": "yes"}

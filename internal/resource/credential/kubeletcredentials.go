@@ -29,7 +29,7 @@ const (
 )
 
 // problemAbsent is the problem value for a missing file. Other problem values describe what is wrong with the file.
-const noneThere = "absent"
+const problemAbsent = "absent"
 
 // kubeletConfPart returns the kubelet's kubeconfig, which contains no key and refers to currentPair.
 func kubeletConfPart() part { return part{"kubelet.conf", kubeletConf, 0o600} }
@@ -42,7 +42,7 @@ func currentPairPart() part { return part{"pair", currentPair, 0o600} }
 func kubeletCertificate(env *resource.Env, node string) (why string, err error) {
 	i, err := env.Files.Stat(currentPair)
 	if errors.Is(err, fs.ErrNotExist) {
-		return noneThere, nil
+		return problemAbsent, nil
 	}
 	if err != nil {
 		return "", err
@@ -50,14 +50,14 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	if i.Type&fs.ModeSymlink == 0 {
 		return "it is not a symbolic link, so the kubelet cannot renew it", nil
 	}
-	pair, err := resource.ReadIfThere(env, currentPair)
+	pair, err := resource.ReadIfExists(env, currentPair)
 	if err != nil {
 		return "", err
 	}
 	if pair == nil {
-		return noneThere, nil
+		return problemAbsent, nil
 	}
-	authority, err := resource.ReadIfThere(env, authorityPath(pki.Kubernetes))
+	authority, err := resource.ReadIfExists(env, authorityPath(pki.Kubernetes))
 	switch {
 	case err != nil:
 		return "", err
@@ -98,7 +98,7 @@ const noPair = "it does not refer to the certificate that the kubelet renews"
 
 func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (string, error) {
 	if text == nil {
-		return noneThere, nil
+		return problemAbsent, nil
 	}
 	conf, err := readKubeconfig(text)
 	if err != nil {
@@ -111,7 +111,7 @@ func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (s
 		return "", nil
 	}
 	authority, err := trusted(env, pki.Kubernetes, trust)
-	return conf.leads(server, authority), err
+	return conf.mismatch(server, authority), err
 }
 
 // kubeletPairs returns the names of the kubelet's client certificate files, including the key file of a pending
@@ -132,7 +132,7 @@ func kubeletConfChanges(o resource.Observed) []resource.Change {
 	switch why := o.Value("conf"); why {
 	case "":
 		return kubeletConfPart().changes(o)
-	case noneThere:
+	case problemAbsent:
 		return []resource.Change{{What: "kubelet.conf", Old: "absent", New: "present"}}
 	default:
 		return []resource.Change{{What: "kubelet.conf", Why: why}}
@@ -154,7 +154,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 		return err
 	}
 	if o.Value("conf") == "" { // only the permissions change
-		if text, err = resource.ReadIfThere(env, kubeletConf); err != nil {
+		if text, err = resource.ReadIfExists(env, kubeletConf); err != nil {
 			return err
 		}
 	}

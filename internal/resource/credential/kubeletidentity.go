@@ -44,9 +44,9 @@ func (k KubeletIdentity) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case why == "":
 		return kubeletConfChanges(o)
-	case why == noneThere && o.Value("conf") == noneThere:
+	case why == problemAbsent && o.Value("conf") == problemAbsent:
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
-	case why == noneThere:
+	case why == problemAbsent:
 		return append([]resource.Change{{What: "certificate", Old: "absent", New: "present"}}, kubeletConfChanges(o)...)
 	}
 	return append([]resource.Change{{What: "renewed", Why: why}}, kubeletConfChanges(o)...)

@@ -23,8 +23,8 @@ func (k KubeletJoined) ID() resource.ID { return resource.ID{Kind: "kubelet-join
 // The timeout and polling interval for the kubelet to get its certificate. On an idle host it takes two seconds once
 // the API responds.
 const (
-	joinTime = 2 * time.Minute
-	joinLook = 500 * time.Millisecond
+	joinTime         = 2 * time.Minute
+	joinPollInterval = 500 * time.Millisecond
 )
 
 // Observe checks for the certificate and the token file.
@@ -42,11 +42,11 @@ func (k KubeletJoined) token() part { return part{"token", bootstrapKubeletConf,
 // missing returns what the kubelet lacks to count as joined, or "" if it has joined.
 func (k KubeletJoined) missing(o resource.Observed) string {
 	switch {
-	case o.Value("certificate") == noneThere:
+	case o.Value("certificate") == problemAbsent:
 		return "it has no certificate"
 	case o.Value("certificate") != "":
 		return "its certificate is invalid: " + o.Value("certificate")
-	case o.Value("conf") == noneThere:
+	case o.Value("conf") == problemAbsent:
 		return "it has no " + kubeletConf
 	case o.Value("conf") != "":
 		return kubeletConf + ": " + o.Value("conf")
@@ -59,7 +59,7 @@ func (k KubeletJoined) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case k.missing(o) != "":
 		return []resource.Change{{What: "joined", Old: "no", New: "yes"}}
-	case k.token().was(o).State == resource.Present:
+	case k.token().observed(o).State == resource.Present:
 		return []resource.Change{{What: "bootstrap token", Old: "present", New: "absent"}}
 	}
 	return nil
@@ -75,7 +75,7 @@ func (k KubeletJoined) Apply(ctx context.Context, env *resource.Env, _ resource.
 
 func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 	lacks := ""
-	why, err := resource.Patiently(ctx, env, joinLook, joinTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, joinPollInterval, joinTime, func(ctx context.Context) (string, error) {
 		o, err := k.Observe(ctx, env)
 		if err != nil {
 			return "", err
@@ -89,14 +89,14 @@ func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 		err = fmt.Errorf(
 			"the kubelet did not join within %v: %s. Check that the API server named in %s is reachable, and "+
 				"whether the kubelet's certificate request is waiting for approval (kubectl get csr).%s",
-			joinTime, lacks, bootstrapKubeletConf, k.logged(ctx, env))
+			joinTime, lacks, bootstrapKubeletConf, k.logExcerpt(ctx, env))
 	}
 	return err
 }
 
 // logExcerpt returns the relevant lines of the kubelet's log, if they are available.
-func (k KubeletJoined) logged(ctx context.Context, env *resource.Env) string {
-	lines := systemd.Said(ctx, env.Systemd, systemd.KubeletUnit)
+func (k KubeletJoined) logExcerpt(ctx context.Context, env *resource.Env) string {
+	lines := systemd.FailureLog(ctx, env.Systemd, systemd.KubeletUnit)
 	if len(lines) == 0 {
 		return ""
 	}

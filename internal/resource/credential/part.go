@@ -40,11 +40,11 @@ func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observ
 		o.Blocked = fmt.Sprintf("%s is a %s; move it away if it is not needed", p.path, t)
 		return nil, nil
 	}
-	return resource.ReadIfThere(env, p.path)
+	return resource.ReadIfExists(env, p.path)
 }
 
 // observed extracts the part's own observation from that of its resource.
-func (p part) was(o resource.Observed) resource.Observed {
+func (p part) observed(o resource.Observed) resource.Observed {
 	if o.Value(p.name+".type") == "" {
 		return resource.Observed{State: resource.Absent}
 	}
@@ -57,7 +57,7 @@ func (p part) was(o resource.Observed) resource.Observed {
 
 // changes compares the type, mode and owner of an existing part.
 func (p part) changes(o resource.Observed) []resource.Change {
-	was := p.was(o)
+	was := p.observed(o)
 	if was.State == resource.Absent {
 		return nil
 	}
@@ -73,13 +73,13 @@ func (p part) changes(o resource.Observed) []resource.Change {
 func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed, content []byte) error {
 	f := files.NewFile(p.path, string(content))
 	f.Mode, f.Secret = p.mode, true
-	if len(f.Diff(p.was(o))) == 0 {
+	if len(f.Diff(p.observed(o))) == 0 {
 		return nil
 	}
-	return f.Apply(ctx, env, p.was(o))
+	return f.Apply(ctx, env, p.observed(o))
 }
 
 // undo restores the original file.
 func (p part) undo(env *resource.Env, previous resource.Observed) error {
-	return files.PutBack(env, p.path, p.was(previous))
+	return files.PutBack(env, p.path, p.observed(previous))
 }

@@ -33,7 +33,7 @@ const (
 
 // foreignCA is a different CA with the same name as resourcetest.Ours.
 var (
-	others = sync.OnceValue(resourcetest.NewCA)
+	foreignCA = sync.OnceValue(resourcetest.NewCA)
 )
 
 // kubeconfig returns a kubeconfig as kubeadm v1.37.1 writes it.
@@ -107,7 +107,7 @@ func kubeletPair(ca func() pki.KeyPair, node string, ago time.Duration) machineS
 }
 
 // withKubeletConf writes kubelet.conf as the kubelet does.
-func kubeletLeads(server string) machineState {
+func withKubeletConf(server string) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
 		put(resourcetest.KubeletConf, 0o600, kubeconfig("default-cluster", server, "default-auth",
@@ -198,10 +198,10 @@ var scenarios = []resourcetest.Scenario{
 		Machine:  resourcetest.All(withCA, put(pkiDir+"/ca.key", 0o600, string(resourcetest.Ours().Key)))},
 	{Name: "another CA",
 		Resource: credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate)},
-		Machine:  put(pkiDir+"/ca.crt", 0o644, string(others().Certificate)), Blocked: "ca.crt is another CA"},
+		Machine:  put(pkiDir+"/ca.crt", 0o644, string(foreignCA().Certificate)), Blocked: "ca.crt is another CA"},
 	{Name: "key of another CA",
 		Resource: credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate), Key: true},
-		Machine:  put(pkiDir+"/ca.key", 0o600, string(others().Key)),
+		Machine:  put(pkiDir+"/ca.key", 0o600, string(foreignCA().Key)),
 		Blocked:  "ca.key is not the key of the cluster's CA"},
 
 	{Name: "shared file", Resource: serviceAccount, Machine: directories,
@@ -222,7 +222,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"renewed (it expires on " + expiry(resourcetest.Year*3/4) +
 			", and less than a third of its time is left)"}},
 	{Name: "certificate of another CA", Resource: apiCertificate, Machine: resourcetest.All(withCA,
-		certificateOnMachine(others, apiRequest, 0)),
+		certificateOnMachine(foreignCA, apiRequest, 0)),
 		Changes: []string{"renewed (it is of another CA)"}},
 	{Name: "certificate of another server", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(resourcetest.Ours, adminRequest, 0)),
@@ -274,13 +274,13 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "kubelet's identity", Resource: kubeletID, Machine: withCA,
 		Changes: []string{"present: absent → present"}},
 	{Name: "kubelet's identity that it renewed", Resource: kubeletID, Machine: resourcetest.All(withCA,
-		kubeletPair(resourcetest.Ours, "cp1", resourcetest.Year*3/4), kubeletLeads(server))},
+		kubeletPair(resourcetest.Ours, "cp1", resourcetest.Year*3/4), withKubeletConf(server))},
 	{Name: "kubelet's identity that expired", Resource: kubeletID, Machine: resourcetest.All(withCA,
-		kubeletPair(resourcetest.Ours, "cp1", 2*resourcetest.Year), kubeletLeads("https://x:1")),
+		kubeletPair(resourcetest.Ours, "cp1", 2*resourcetest.Year), withKubeletConf("https://x:1")),
 		Changes: []string{"renewed (it expired on " + expiry(2*resourcetest.Year) + ")",
 			"kubelet.conf (it leads to https://x:1, not to " + server + ")"}},
 	{Name: "kubelet's identity of another node", Resource: kubeletID, Machine: resourcetest.All(withCA,
-		kubeletPair(resourcetest.Ours, "cp2", 0), kubeletLeads(server)),
+		kubeletPair(resourcetest.Ours, "cp2", 0), withKubeletConf(server)),
 		Changes: []string{"renewed (it is for system:node:cp2, not for system:node:cp1)"}},
 	{Name: "kubelet's identity without kubelet.conf", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp1", 0)),
@@ -293,21 +293,21 @@ var scenarios = []resourcetest.Scenario{
 				resourcetest.Ours().Certificate, embedded("a", "b")))(t, m, env)
 		})},
 	{Name: "kubelet's identity in a file instead of a link", Resource: kubeletID,
-		Machine: resourcetest.All(withCA, kubeletLeads(server), put(resourcetest.CurrentPair, 0o600, "x")),
+		Machine: resourcetest.All(withCA, withKubeletConf(server), put(resourcetest.CurrentPair, 0o600, "x")),
 		Changes: []string{"renewed (it is no link, so that the kubelet could not renew it)"}},
 
 	{Name: "token for a kubelet", Resource: bootstrap, Machine: withCA,
 		Changes: []string{"kubelet credentials: none → by bootstrap token"}},
 	{Name: "recent token of a waiting kubelet", Resource: bootstrap, Machine: resourcetest.All(withCA,
-		bootstrapToken(time.Minute), kubeletLeads(server))},
+		bootstrapToken(time.Minute), withKubeletConf(server))},
 	{Name: "token of an earlier run", Resource: bootstrap, Machine: resourcetest.All(withCA, bootstrapToken(time.Hour),
-		kubeletLeads(server)),
+		withKubeletConf(server)),
 		Changes: []string{
 			"kubelet credentials: by bootstrap token → by a new bootstrap token (it is of an earlier run)"}},
 	{Name: "no token for a kubelet that joined", Resource: bootstrap, Machine: resourcetest.All(withCA,
-		kubeletPair(resourcetest.Ours, "w1", 0), kubeletLeads(server))},
+		kubeletPair(resourcetest.Ours, "w1", 0), withKubeletConf(server))},
 	{Name: "token for a kubelet of another cluster", Resource: bootstrap,
-		Machine: resourcetest.All(withCA, kubeletPair(others, "w1", 0), kubeletLeads(server),
+		Machine: resourcetest.All(withCA, kubeletPair(foreignCA, "w1", 0), withKubeletConf(server),
 			bootstrapToken(time.Hour)),
 		Changes: []string{"kubelet credentials: invalid → by bootstrap token (it is of another CA)"}},
 	{Name: "token for a kubelet that would take other credentials", Resource: bootstrap,
@@ -319,13 +319,13 @@ var scenarios = []resourcetest.Scenario{
 				embedded("a", "b")))(t, m, env)
 		})},
 	{Name: "kubelet that joined elsewhere", Resource: bootstrap, Machine: resourcetest.All(withCA,
-		kubeletPair(resourcetest.Ours, "w1", 0), kubeletLeads("https://x:1")),
+		kubeletPair(resourcetest.Ours, "w1", 0), withKubeletConf("https://x:1")),
 		Changes: []string{"kubelet.conf (it leads to https://x:1, not to " + server + ")"}},
 
 	{Name: "kubelet that joined", Resource: joined, Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours,
-		"w1", 0), kubeletLeads(server))},
+		"w1", 0), withKubeletConf(server))},
 	{Name: "kubelet that joined, with a token left", Resource: joined,
-		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "w1", 0), kubeletLeads(server),
+		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "w1", 0), withKubeletConf(server),
 			bootstrapToken(0)),
 		Changes: []string{"bootstrap token: present → absent"}, Stays: []string{"path " + bootstrapConf}},
 }
@@ -403,7 +403,7 @@ func TestWhatComesIsChecked(t *testing.T) {
 			withCA(t, m, env)
 		}
 		env.Sign = func(_ context.Context, _ resource.ID, request []byte) ([]byte, error) {
-			return pki.Sign(others(), r.(resource.Certified).Requested(), request, time.Now())
+			return pki.Sign(foreignCA(), r.(resource.Certified).Requested(), request, time.Now())
 		}
 		env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte("something else"), nil }
 		before := m.State()
@@ -467,8 +467,8 @@ func TestRewrittenKubeconfigKeepsItsKey(t *testing.T) {
 }
 
 func TestForeignCredentialsMakeRoomForTheToken(t *testing.T) {
-	_, env := resourcetest.Scenario{Resource: bootstrap, Machine: resourcetest.All(withCA, kubeletPair(others, "w1", 0),
-		kubeletLeads(server))}.Start(t)
+	_, env := resourcetest.Scenario{Resource: bootstrap, Machine: resourcetest.All(withCA, kubeletPair(foreignCA, "w1", 0),
+		withKubeletConf(server))}.Start(t)
 	resourcetest.Settled(t, bootstrap, env)
 	for _, path := range []string{resourcetest.KubeletConf, resourcetest.CurrentPair} {
 		if _, err := env.Files.Stat(path); err == nil {
@@ -492,7 +492,7 @@ func TestJoinWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		put(pkiDir+"/ca.crt", 0o644, string(inBubble.Certificate))(t, m, env)
-		kubeletLeads(server)(t, m, env)
+		withKubeletConf(server)(t, m, env)
 		put(bootstrapConf, 0o600, "x")(t, m, env)
 		o, err := joined.Observe(t.Context(), env)
 		if err != nil {

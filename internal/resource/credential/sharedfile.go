@@ -85,7 +85,7 @@ func (s SharedFile) Diff(o resource.Observed) []resource.Change {
 
 // Apply writes the file if it is missing or outdated.
 func (s SharedFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	content, err := resource.ReadIfThere(env, s.Path)
+	content, err := resource.ReadIfExists(env, s.Path)
 	if err == nil && (o.State == resource.Absent || o.Value("outdated") != "") {
 		content, err = env.Secret(ctx, s.ID(), s.Secret)
 	}

@@ -22,7 +22,7 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	if err != nil {
 		return pki.KeyPair{}, err
 	}
-	content, err := resource.ReadIfThere(env, rotation.RecordPath)
+	content, err := resource.ReadIfExists(env, rotation.RecordPath)
 	if err != nil {
 		return pki.KeyPair{}, err
 	}

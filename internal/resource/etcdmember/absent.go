@@ -45,7 +45,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	a, err := etcdServers(e.Servers).agreed(ctx, config)
+	a, err := etcdServers(e.Servers).members(ctx, config)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -53,7 +53,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if !listed {
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	said, err := etcd.Ask(ctx, config, a.server)
+	said, err := etcd.GetStatus(ctx, config, a.server)
 	if err != nil {
 		return resource.Observed{}, e.unreachable(ctx, a, err)
 	}
@@ -63,7 +63,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 }
 
 // unreachable returns the error for a member that stopped responding right after it listed the members.
-func (e Absent) unreachable(ctx context.Context, a etcdAgreed, err error) error {
+func (e Absent) unreachable(ctx context.Context, a membership, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -92,23 +92,23 @@ func (e Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	return err
 }
 
-func (e Absent) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why string, err error) {
+func (e Absent) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
 	m, listed := a.id(e.MemberID)
 	if !listed {
 		return "", nil
 	}
 	at := a.server
 	if !m.Learner {
-		stay, err := a.without(ctx, config, m)
+		stay, err := a.remainingVoters(ctx, config, m)
 		if err != nil {
 			return "", err
 		}
-		said, err := etcd.Ask(ctx, config, a.server)
+		said, err := etcd.GetStatus(ctx, config, a.server)
 		if err != nil {
 			return "", e.unreachable(ctx, a, err)
 		}
 		if said.Leader == m.ID {
-			if err := handOver(ctx, config, m, stay); err != nil {
+			if err := transferLeadership(ctx, config, m, stay); err != nil {
 				return "", err
 			}
 		}
@@ -122,28 +122,28 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd temporarily refuses to remove %s: %v", called(m), err), nil
+		return fmt.Sprintf("etcd temporarily refuses to remove %s: %v", displayName(m), err), nil
 	default:
-		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", called(m), err)}
+		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", displayName(m), err)}
 	}
 }
 
 // healthyMember is a member that has quorum, and the URL at which it responded.
-type answering struct {
+type healthyMember struct {
 	etcd.Member
 	url string
 }
 
 // remainingVoters returns the healthy voting members other than leaves. It fails if they would not form a quorum. It
 // checks each of them, because a listed voter may be down.
-func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd.Member) ([]answering, error) {
+func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaves etcd.Member) ([]healthyMember, error) {
 	var left []etcd.Member
 	for _, m := range a.members {
 		if m.ID != leaves.ID && !m.Learner {
 			left = append(left, m)
 		}
 	}
-	found, unhealthy := make([]answering, len(left)), make([]string, len(left))
+	found, unhealthy := make([]healthyMember, len(left)), make([]string, len(left))
 	var asking errgroup.Group
 	for i, m := range left {
 		asking.Go(func() error {
@@ -161,30 +161,30 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	var stay []answering
+	var stay []healthyMember
 	var unreachable []string
 	for i, f := range found {
 		if unhealthy[i] == "" {
 			stay = append(stay, f)
 		} else {
-			unreachable = append(unreachable, fmt.Sprintf("%s: %s", called(f.Member), unhealthy[i]))
+			unreachable = append(unreachable, fmt.Sprintf("%s: %s", displayName(f.Member), unhealthy[i]))
 		}
 	}
 	switch needed := len(left)/2 + 1; {
 	case len(left) == 0:
 		return nil, resource.BlockedError{
-			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", called(leaves))}
+			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", displayName(leaves))}
 	case len(stay) < needed:
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf(
 				"%s cannot be removed from etcd: only %d of the %d remaining voting members are healthy, and "+
-					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first", called(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
+					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first", displayName(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
 	}
 	return stay, nil
 }
 
 // transferLeadership moves leadership to a remaining member. The request must be sent to the current leader.
-func handOver(ctx context.Context, config *tls.Config, leader etcd.Member, stay []answering) error {
+func transferLeadership(ctx context.Context, config *tls.Config, leader etcd.Member, stay []healthyMember) error {
 	err := errors.New("the leader has no client URL")
 	for _, u := range leader.ClientURLs {
 		if err = etcd.MoveLeader(ctx, config, u, stay[0].ID); err == nil {
@@ -195,5 +195,5 @@ func handOver(ctx context.Context, config *tls.Config, leader etcd.Member, stay 
 		return ctx.Err()
 	}
 	return resource.TransientError{Err: fmt.Errorf("transferring etcd leadership to %s from %s: %w", stay[0].Name,
-		called(leader), err)}
+		displayName(leader), err)}
 }

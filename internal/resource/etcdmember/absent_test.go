@@ -59,7 +59,7 @@ func TestEtcdMemberAbsent(t *testing.T) {
 				t.Fatal(err)
 			}
 			leads := o.Value("leader") == "yes"
-			if d := r.Diff(o); resourcetest.InWords(d) != tt.differs || d[0].Disturbs != leads ||
+			if d := r.Diff(o); resourcetest.FormatChanges(d) != tt.differs || d[0].Disturbs != leads ||
 				leads != (c.Leader() == tt.leaves) || o.Value("name") != tt.leaves {
 				t.Errorf("observed %v, changes %+v; want %s", o, d, tt.differs)
 			}
@@ -104,10 +104,10 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	r := etcdmember.Absent{Servers: servers, MemberID: c.ID("cp1"), Name: "cp1"}
 	refuse(c, "move leader", "etcdserver: request timed out, leader transfer took too long")
-	passes(t, r.Apply(t.Context(), env, resource.Observed{}),
+	wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}),
 		"having cp2 lead etcd instead of cp1: request timed out, leader transfer took too long")
 	refuse(c, "remove", "etcdserver: no leader")
-	passes(t, r.Apply(t.Context(), env, resource.Observed{}), "removing cp1 from etcd: no leader")
+	wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}), "removing cp1 from etcd: no leader")
 	refuse(c, "remove", "etcdserver: member not found")
 	if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Errorf("a member that was already removed caused an error: %v", err)

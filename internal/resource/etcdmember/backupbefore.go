@@ -68,13 +68,13 @@ func (b BackupBefore) Diff(o resource.Observed) []resource.Change {
 
 // Apply takes a backup and tests it.
 func (b BackupBefore) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	host, err := BackupHost(env.Tell)
+	host, err := BackupHost(env.ReportProgress)
 	if err != nil {
 		return err
 	}
 	info, err := host.Take(ctx, true)
 	if errors.As(err, &backup.UncopiedError{}) {
-		env.Tell(err.Error()) // only the copy failed; the local backup exists
+		env.ReportProgress(err.Error()) // only the copy failed; the local backup exists
 	} else if err != nil {
 		return fmt.Errorf("taking a backup: %w", err)
 	}

@@ -33,7 +33,7 @@ func TestWhichBackupWillDo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resourcetest.Write("/backups/"+name+backup.InfoEnd, string(info))(t, m, env)
+		resourcetest.Write("/backups/"+name+backup.InfoSuffix, string(info))(t, m, env)
 		o, err := etcdmember.BackupBefore{Of: "v1.36.8", Directory: "/backups"}.Observe(t.Context(), env)
 		if err != nil || o.State != c.want {
 			t.Errorf("%s: got %s, %v; want %s", c.name, o.State, err, c.want)

@@ -65,11 +65,11 @@ func (b BackupFetched) Diff(o resource.Observed) []resource.Change {
 // Apply fetches the backup and verifies it by reading it completely.
 func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	// For a while, the snapshot and the database restored from it both take up space.
-	dir, err := firstThere(env, b.DataDir)
+	dir, err := nearestExisting(env, b.DataDir)
 	if err != nil {
 		return err
 	}
-	if err := resource.NeedRoom(env, dir, 2*b.State, "restoring the etcd snapshot"); err != nil {
+	if err := resource.RequireDiskSpace(env, dir, 2*b.State, "restoring the etcd snapshot"); err != nil {
 		return err
 	}
 	from, err := b.open(ctx, env)
@@ -115,7 +115,7 @@ func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.
 }
 
 // nearestExisting returns dir if it exists, and otherwise its nearest existing ancestor.
-func firstThere(env *resource.Env, dir string) (string, error) {
+func nearestExisting(env *resource.Env, dir string) (string, error) {
 	for {
 		_, err := env.Files.Stat(dir)
 		if !errors.Is(err, fs.ErrNotExist) || dir == "/" {

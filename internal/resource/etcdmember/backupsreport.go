@@ -81,7 +81,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if i, ok := backup.ParseInfo(strings.TrimSuffix(name, backup.InfoEnd), content); ok {
+		if i, ok := backup.ParseInfo(strings.TrimSuffix(name, backup.InfoSuffix), content); ok {
 			found.Backups = append(found.Backups, i)
 		}
 	}

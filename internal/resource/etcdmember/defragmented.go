@@ -28,7 +28,7 @@ const fullPercent = 90
 
 func full(size, quota int64) bool { return size*100 > quota*fullPercent }
 
-func share(size, quota int64) string {
+func formatUsage(size, quota int64) string {
 	return units.BytesSize(float64(size)) + " of " + units.BytesSize(float64(quota))
 }
 
@@ -38,7 +38,7 @@ func (d Defragmented) ID() resource.ID {
 }
 
 // status returns the member's status with the effective quota.
-func (d Defragmented) ask(ctx context.Context, env *resource.Env) (etcd.Status, error) {
+func (d Defragmented) status(ctx context.Context, env *resource.Env) (etcd.Status, error) {
 	found, err := d.Look(ctx, env)
 	s, _ := found.(etcd.Status)
 	if err == nil && s.ID == "" {
@@ -50,10 +50,10 @@ func (d Defragmented) ask(ctx context.Context, env *resource.Env) (etcd.Status, 
 
 // Observe records the database's usage as "full" if the alarm is raised and the usage is too high.
 func (d Defragmented) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := d.ask(ctx, env)
+	s, err := d.status(ctx, env)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if slices.Contains(s.Alarms, etcd.NoSpace) && full(s.Size, s.Quota) {
-		o.Values["full"] = share(s.Size, s.Quota)
+		o.Values["full"] = formatUsage(s.Size, s.Quota)
 	}
 	return o, err
 }
@@ -76,31 +76,31 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if _, err := (etcdServers{d.URL}).allHealthy(ctx, env, d.Client); err != nil {
 		return fmt.Errorf("cannot defragment the member: %w", err)
 	}
-	env.Tell("compacting")
+	env.ReportProgress("compacting")
 	if err := etcd.Compact(ctx, config, d.URL); err != nil {
 		return fmt.Errorf("compacting: %w; apply again", err)
 	}
-	s, err := d.ask(ctx, env)
+	s, err := d.status(ctx, env)
 	if err != nil {
 		return err
 	}
 	// Allow 10% extra, because the member keeps writing its log to the same disk.
-	if err := resource.NeedRoom(env, d.DataDir, s.InUse+s.InUse/10, "defragmenting etcd"); err != nil {
+	if err := resource.RequireDiskSpace(env, d.DataDir, s.InUse+s.InUse/10, "defragmenting etcd"); err != nil {
 		return err
 	}
 	// Check again, because compaction may have taken minutes.
 	if _, err := (etcdServers{d.URL}).allHealthy(ctx, env, d.Client); err != nil {
 		return fmt.Errorf("cannot defragment the member: %w", err)
 	}
-	env.Tell("defragmenting")
+	env.ReportProgress("defragmenting")
 	if err := etcd.Defragment(ctx, config, d.URL); err != nil {
 		return fmt.Errorf("defragmenting: %w; the old database is intact. See the member's log, and apply again", err)
 	}
-	if s, err = d.ask(ctx, env); err != nil || !full(s.Size, s.Quota) {
+	if s, err = d.status(ctx, env); err != nil || !full(s.Size, s.Quota) {
 		return err
 	}
 	return fmt.Errorf("etcd still rejects writes: live data alone takes %s, more than %d%% of the quota. Raise "+
 		"etcd.quota (16Gi at most) or delete objects, which still works, and apply again. \"kubectl get --raw "+
 		"/metrics | grep ^apiserver_resource_\" shows the number and size of objects by resource",
-		share(s.Size, s.Quota), fullPercent)
+		formatUsage(s.Size, s.Quota), fullPercent)
 }

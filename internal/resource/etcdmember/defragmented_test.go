@@ -28,16 +28,16 @@ func TestFullEtcdIsFreed(t *testing.T) {
 		return etcdmember.Defragmented{Report: etcdmember.Report{URL: servers[i]}}
 	}
 	alarm := etcdmember.Disarmed{Report: member(0).Report}
-	if got := differs(t, member(0), env) + differs(t, alarm, env); got != "" {
+	if got := pendingChanges(t, member(0), env) + pendingChanges(t, alarm, env); got != "" {
 		t.Errorf("changes without an alarm: %s", got)
 	}
 	c.Fill(1 << 30)
-	if got := differs(t, member(0), env); !strings.HasPrefix(got,
+	if got := pendingChanges(t, member(0), env); !strings.HasPrefix(got,
 		"database: 8GiB of 8GiB → compacted and defragmented") {
 		t.Errorf("got %s", got)
 	}
 	raised := member(0)
-	if raised.Quota = 16 << 30; differs(t, raised, env) != "" {
+	if raised.Quota = 16 << 30; pendingChanges(t, raised, env) != "" {
 		t.Error("defragmentation is planned although the quota is doubled")
 	}
 	resourcetest.Settled(t, member(1), env)
@@ -98,7 +98,7 @@ func TestCorruptIsNeverDisarmed(t *testing.T) {
 	if err := etcd.DisarmNoSpace(t.Context(), c.Client(), servers[0]); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := etcd.Ask(t.Context(), c.Client(), servers[0]); !slices.Equal(s.Alarms, []string{etcd.Corrupt}) {
+	if s, err := etcd.GetStatus(t.Context(), c.Client(), servers[0]); !slices.Equal(s.Alarms, []string{etcd.Corrupt}) {
 		t.Errorf("the alarms are %q, %v", s.Alarms, err)
 	}
 }

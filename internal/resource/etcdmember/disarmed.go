@@ -24,7 +24,7 @@ func (d Disarmed) ID() resource.ID {
 
 // Observe records whether the alarm is "raised" (yes or no).
 func (d Disarmed) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := Defragmented{Report: d.Report}.ask(ctx, env)
+	s, err := Defragmented{Report: d.Report}.status(ctx, env)
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"raised": resource.YesNo(slices.Contains(s.Alarms, etcd.NoSpace))}}, err
 }
@@ -48,7 +48,7 @@ func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 		if s := members[name]; full(s.Size, s.Quota) {
 			return fmt.Errorf("cannot disarm the alarm: the database of %s takes %s, more than %d%% of its quota. "+
 				"Apply again; if the member is not in the cluster file, run \"etcdctl defrag\" on it",
-				name, share(s.Size, s.Quota), fullPercent)
+				name, formatUsage(s.Size, s.Quota), fullPercent)
 		}
 	}
 	config, err := etcdCredentials(env, d.Client)
@@ -66,16 +66,16 @@ func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client string) (map[string]etcd.Status, error) {
 	var members map[string]etcd.Status
 	why, err := s.change(ctx, env, client, etcdPatience,
-		func(ctx context.Context, config *tls.Config, a etcdAgreed) (string, error) {
+		func(ctx context.Context, config *tls.Config, a membership) (string, error) {
 			members = map[string]etcd.Status{}
 			for _, m := range a.members {
 				if m.Learner {
 					continue
 				}
 				if len(m.ClientURLs) == 0 {
-					return called(m) + " has not been started", nil
+					return displayName(m) + " has not been started", nil
 				}
-				is, err := etcd.Ask(ctx, config, m.ClientURLs[0])
+				is, err := etcd.GetStatus(ctx, config, m.ClientURLs[0])
 				switch {
 				case slices.Contains(is.Alarms, etcd.Corrupt):
 					return "", resource.BlockedError{

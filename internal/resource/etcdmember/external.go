@@ -37,7 +37,7 @@ type ExternalAccess struct {
 }
 
 // queryAll queries all endpoints concurrently.
-func (e External) ask(ctx context.Context, env *resource.Env) ([]etcd.Server, error) {
+func (e External) queryAll(ctx context.Context, env *resource.Env) ([]etcd.Server, error) {
 	config, err := e.tls(env)
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the credentials for the external etcd: %w", err)
@@ -45,7 +45,7 @@ func (e External) ask(ctx context.Context, env *resource.Env) ([]etcd.Server, er
 	servers := make([]etcd.Server, len(e.Endpoints))
 	var all sync.WaitGroup
 	for i, at := range e.Endpoints {
-		all.Go(func() { servers[i] = etcd.AskServer(ctx, config.Clone(), at, e.Prefix) })
+		all.Go(func() { servers[i] = etcd.QueryServer(ctx, config.Clone(), at, e.Prefix) })
 	}
 	all.Wait()
 	return servers, ctx.Err()
@@ -79,7 +79,7 @@ func (r ExternalReport) ID() resource.ID {
 
 // Look queries each endpoint once, with a timeout of a few seconds.
 func (r ExternalReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	return r.ask(ctx, env)
+	return r.queryAll(ctx, env)
 }
 
 // ExternalAnswers checks that the host can reach at least one member of an external etcd that has quorum.
@@ -92,7 +92,7 @@ func (p ExternalAnswers) ID() resource.ID {
 
 // Check queries each endpoint once.
 func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
-	servers, err := p.ask(ctx, env)
+	servers, err := p.queryAll(ctx, env)
 	if err != nil {
 		return "", err
 	}

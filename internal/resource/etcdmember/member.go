@@ -41,7 +41,7 @@ func (e Member) OfCluster() {}
 
 // Observe finds the member by peer URL, or else by name, and records its "id", "name", "peer URLs" and "learner".
 func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	a, err := etcdServers(e.Servers).look(ctx, env, e.Client)
+	a, err := etcdServers(e.Servers).loadMembers(ctx, env, e.Client)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -74,7 +74,7 @@ func (e Member) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	return err
 }
 
-func (e Member) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why string, err error) {
+func (e Member) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
 	m, listed := a.find(e.PeerURL, e.Name, e.Replaces)
 	switch {
 	case !listed:
@@ -103,11 +103,11 @@ func (e Member) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 }
 
 // learners returns the names of the non-voting members.
-func (a etcdAgreed) learners() string {
+func (a membership) learners() string {
 	var names []string
 	for _, m := range a.members {
 		if m.Learner {
-			names = append(names, called(m))
+			names = append(names, displayName(m))
 		}
 	}
 	return strings.Join(names, " and ")

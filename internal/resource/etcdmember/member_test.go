@@ -22,9 +22,9 @@ func withEtcd(t *testing.T, names ...string) (*etcdfake.Cluster, *resource.Env, 
 	c := etcdfake.New(names...)
 	t.Cleanup(c.Close)
 	env := fake.New("m", nil).Env(nil)
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(c.CA))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(c.Certificate))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(c.Key))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(c.CA))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(c.Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(c.Key))
 	var servers []string
 	for _, name := range names {
 		servers = append(servers, c.URL(name))
@@ -33,17 +33,17 @@ func withEtcd(t *testing.T, names ...string) (*etcdfake.Cluster, *resource.Env, 
 }
 
 // pendingChanges observes a resource and returns its changes as text.
-func differs(t *testing.T, r resource.Resource, env *resource.Env) string {
+func pendingChanges(t *testing.T, r resource.Resource, env *resource.Env) string {
 	t.Helper()
 	o, err := r.Observe(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return resourcetest.InWords(r.Diff(o))
+	return resourcetest.FormatChanges(r.Diff(o))
 }
 
 // wantTransient checks that an error is transient and contains the given strings.
-func passes(t *testing.T, err error, says ...string) {
+func wantTransient(t *testing.T, err error, says ...string) {
 	t.Helper()
 	if _, transient := errors.AsType[resource.TransientError](err); !transient {
 		t.Errorf("the error is not transient: %v", err)
@@ -70,7 +70,7 @@ func refuse(c *etcdfake.Cluster, kind, message string) (end func()) {
 func TestEtcdMember(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	m := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}
-	if got := differs(t, m, env); got != "member: absent → learner" {
+	if got := pendingChanges(t, m, env); got != "member: absent → learner" {
 		t.Errorf("got %s", got)
 	}
 	resourcetest.Settled(t, m, env)
@@ -90,7 +90,7 @@ func TestEtcdMember(t *testing.T) {
 	}
 	// The member's address changes.
 	m.PeerURL = peer5
-	if got := differs(t, m, env); got != "peer URL: "+peer4+" → "+peer5 {
+	if got := pendingChanges(t, m, env); got != "peer URL: "+peer4+" → "+peer5 {
 		t.Errorf("got %s", got)
 	}
 	if d := m.Diff(o); len(d) != 1 || !d[0].Disturbs {
@@ -100,14 +100,14 @@ func TestEtcdMember(t *testing.T) {
 	if got, want := c.Changes(), []string{"cp1 update cp4"}; !slices.Equal(got, want) || len(c.Members()) != 4 {
 		t.Errorf("requests = %q; want %q", got, want)
 	}
-	passes(t, (etcdmember.Member{Servers: servers, Name: "cp5", PeerURL: peer4}).Apply(t.Context(), env,
+	wantTransient(t, (etcdmember.Member{Servers: servers, Name: "cp5", PeerURL: peer4}).Apply(t.Context(), env,
 		resource.Observed{}), "cp4 has not been promoted: cp5 has to wait")
 }
 
 // A member is identified by its peer URL. Its name is whatever it was started with.
 func TestEtcdMemberOfAnotherName(t *testing.T) {
 	_, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
-	if got := differs(t, etcdmember.Member{Servers: servers, Name: "cp2", PeerURL: "https://10.0.0.13:2380"},
+	if got := pendingChanges(t, etcdmember.Member{Servers: servers, Name: "cp2", PeerURL: "https://10.0.0.13:2380"},
 		env); got != "" {
 		t.Errorf("got %s", got)
 	}
@@ -120,13 +120,13 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	c.Stop("cp3")
 	m := etcdmember.Member{Servers: servers, Name: "cp3", PeerURL: "https://10.0.0.13:2380", Replaces: old}
 	vote := etcdmember.Vote{Member: m}
-	if member, voter := differs(t, m, env), differs(t, vote, env); member != "member: absent → learner" ||
+	if member, voter := pendingChanges(t, m, env), pendingChanges(t, vote, env); member != "member: absent → learner" ||
 		voter != "member: absent → voter" {
 		t.Errorf("got %s, %s", member, voter)
 	}
-	passes(t, vote.Apply(t.Context(), env, resource.Observed{}), "no member is listed at https://10.0.0.13:2380")
+	wantTransient(t, vote.Apply(t.Context(), env, resource.Observed{}), "no member is listed at https://10.0.0.13:2380")
 	end := refuse(c, "add", "etcdserver: Peer URLs already exists")
-	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "etcd has another member at https://10.0.0.13:2380")
+	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "etcd has another member at https://10.0.0.13:2380")
 	end()
 	resourcetest.Settled(t, etcdmember.Absent{Servers: servers, MemberID: old, Name: "cp3"}, env)
 	resourcetest.Settled(t, m, env)
@@ -146,15 +146,15 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 	all := []resource.Resource{m, etcdmember.Vote{Member: m}, etcdmember.Absent{Servers: servers, MemberID: c.ID("cp3"),
 		Name: "cp3"}}
 	c.Stop("cp1")
-	if got := differs(t, m, env); got != "member: absent → learner" {
+	if got := pendingChanges(t, m, env); got != "member: absent → learner" {
 		t.Errorf("with the first of three members stopped: %s", got)
 	}
 	c.Stop("cp2")
 	for _, r := range all {
 		_, err := r.Observe(t.Context(), env)
-		passes(t, err, "no reachable etcd member has quorum: "+servers[0]+": connection refused; ",
+		wantTransient(t, err, "no reachable etcd member has quorum: "+servers[0]+": connection refused; ",
 			servers[2]+": request timed out")
-		passes(t, r.Apply(t.Context(), env, resource.Observed{}), "has quorum")
+		wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}), "has quorum")
 	}
 	if err := env.Files.Remove("/etc/kubernetes/pki/etcd/ca.crt"); err != nil {
 		t.Fatal(err)
@@ -188,10 +188,10 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 		t.Errorf("got %q; want %q", said, want)
 	}
 	m.Name, m.PeerURL = "cp5", peer5
-	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "the member that shall be at "+peer4+
+	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "the member that shall be at "+peer4+
 		" has not been promoted: cp5 has to wait")
 	refuse(c, "add", "etcdserver: request timed out")
-	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
+	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
 		": request timed out")
 	// An interrupted Apply stops waiting.
 	refuse(c, "add", "etcdserver: unhealthy cluster")

@@ -28,7 +28,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := etcd.Ask(ctx, config, r.URL)
+	s, err := etcd.GetStatus(ctx, config, r.URL)
 	if err != nil && ctx.Err() == nil {
 		return etcd.Status{Unhealthy: err.Error()}, nil
 	}

@@ -17,9 +17,9 @@ func TestEtcdReport(t *testing.T) {
 	if _, err := r.Look(t.Context(), env); err == nil || !strings.Contains(err.Error(), "etcd cannot be asked") {
 		t.Errorf("without certificates: %v", err)
 	}
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(resourcetest.Ours().Certificate))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(resourcetest.Ours().Certificate))
-	resourcetest.Lay(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(resourcetest.Ours().Key))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(resourcetest.Ours().Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(resourcetest.Ours().Certificate))
+	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(resourcetest.Ours().Key))
 	got, err := r.Look(t.Context(), env)
 	if s, ok := got.(etcd.Status); err != nil || !ok || s.ID != "" ||
 		!strings.Contains(s.Unhealthy, "connection refused") {

@@ -67,12 +67,12 @@ func (r Restored) Diff(o resource.Observed) []resource.Change {
 
 // Apply restores into a temporary directory and moves the result into place atomically.
 func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	beside := path.Join(r.Backup.DataDir, ".restore")
-	if err := env.Files.RemoveAll(beside); err != nil {
+	staging := path.Join(r.Backup.DataDir, ".restore")
+	if err := env.Files.RemoveAll(staging); err != nil {
 		return err
 	}
-	snapshot, data := beside+"/snapshot", beside+"/data"
-	env.Tell("decrypting " + r.Backup.Name)
+	snapshot, data := staging+"/snapshot", staging+"/data"
+	env.ReportProgress("decrypting " + r.Backup.Name)
 	from, to := io.Pipe()
 	go func() { to.CloseWithError(r.Backup.read(ctx, env, r.ID(), to)) }()
 	err := env.Files.Write(snapshot, resource.Attributes{Mode: 0o600}, from)
@@ -80,7 +80,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err != nil {
 		return err
 	}
-	env.Tell("restoring the etcd snapshot")
+	env.ReportProgress("restoring the etcd snapshot")
 	if _, err := env.Output(ctx, "etcdutl", "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+r.Name,
 		"--initial-cluster="+r.Cluster, "--initial-advertise-peer-urls="+r.PeerURL,
 		"--initial-cluster-token="+r.Restore, "--bump-revision="+strconv.FormatInt(r.Bump, 10),
@@ -94,5 +94,5 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err := env.Files.Move(data+"/member", r.member()); err != nil {
 		return err
 	}
-	return env.Files.RemoveAll(beside)
+	return env.Files.RemoveAll(staging)
 }

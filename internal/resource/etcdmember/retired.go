@@ -79,7 +79,7 @@ func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 	config, err := etcdCredentials(env, r.Client)
 	if err != nil {
 		why = err.Error()
-	} else if why, err = resource.Patiently(ctx, env, etcdPause, etcdPatience, r.query(config)); err != nil {
+	} else if why, err = resource.Poll(ctx, env, etcdPause, etcdPatience, r.query(config)); err != nil {
 		return err
 	}
 	if why == "" {
@@ -93,7 +93,7 @@ func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 // query returns one attempt to ask the remaining members. The attempt returns a reason if no quorum answered.
 func (r Retired) query(config *tls.Config) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
-		a, err := etcdServers(r.Servers).agreed(ctx, config)
+		a, err := etcdServers(r.Servers).members(ctx, config)
 		if _, transient := errors.AsType[resource.TransientError](err); transient {
 			return err.Error(), nil
 		}

@@ -44,7 +44,7 @@ func TestRetired(t *testing.T) {
 			}
 			r := tt.retired
 			r.DataDir, r.Servers = "/var/lib/etcd", servers
-			resourcetest.Lay(t, env, "/var/lib/etcd/member/snap/db", "data")
+			resourcetest.WriteFile(t, env, "/var/lib/etcd/member/snap/db", "data")
 			err := resource.Ensure(ctx, env, r)
 			if (err == nil) != (tt.says == "") || err != nil && !strings.Contains(err.Error(), tt.says) {
 				t.Errorf("got %v; want %q", err, tt.says)

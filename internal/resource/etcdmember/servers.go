@@ -43,50 +43,50 @@ func etcdCredentials(env *resource.Env, client string) (*tls.Config, error) {
 type etcdServers []string
 
 // membership is the member list as confirmed by a quorum.
-type etcdAgreed struct {
+type membership struct {
 	// server is the URL that returned the list. That member is a voter and has quorum.
 	server  string
 	members []etcd.Member
 }
 
 // members queries the servers in order. If none has quorum, the membership is unknown, and the error is transient.
-func (s etcdServers) agreed(ctx context.Context, config *tls.Config) (etcdAgreed, error) {
+func (s etcdServers) members(ctx context.Context, config *tls.Config) (membership, error) {
 	var why []string
 	for _, server := range s {
 		members, err := etcd.Members(ctx, config, server)
 		if ctx.Err() != nil {
-			return etcdAgreed{}, ctx.Err()
+			return membership{}, ctx.Err()
 		}
 		if err == nil {
-			return etcdAgreed{server, members}, nil
+			return membership{server, members}, nil
 		}
 		why = append(why, fmt.Sprintf("%s: %v", server, err))
 	}
 	if len(why) == 0 {
-		return etcdAgreed{}, errors.New("no etcd client URL is given")
+		return membership{}, errors.New("no etcd client URL is given")
 	}
-	return etcdAgreed{}, resource.TransientError{
+	return membership{}, resource.TransientError{
 		Err: fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(why, "; "))}
 }
 
 // loadMembers loads the credentials and queries the member list once.
-func (s etcdServers) look(ctx context.Context, env *resource.Env, client string) (etcdAgreed, error) {
+func (s etcdServers) loadMembers(ctx context.Context, env *resource.Env, client string) (membership, error) {
 	config, err := etcdCredentials(env, client)
 	if err != nil {
-		return etcdAgreed{}, err
+		return membership{}, err
 	}
-	return s.agreed(ctx, config)
+	return s.members(ctx, config)
 }
 
 // change repeats a membership change until etcd accepts it or it fails. On timeout, it returns the reason as why.
 func (s etcdServers) change(ctx context.Context, env *resource.Env, client string, limit time.Duration,
-	try func(ctx context.Context, config *tls.Config, a etcdAgreed) (why string, err error)) (why string, err error) {
+	try func(ctx context.Context, config *tls.Config, a membership) (why string, err error)) (why string, err error) {
 	config, err := etcdCredentials(env, client)
 	if err != nil {
 		return "", err
 	}
-	return resource.Patiently(ctx, env, etcdPause, limit, func(ctx context.Context) (string, error) {
-		a, err := s.agreed(ctx, config)
+	return resource.Poll(ctx, env, etcdPause, limit, func(ctx context.Context) (string, error) {
+		a, err := s.members(ctx, config)
 		if err != nil {
 			return "", err
 		}
@@ -103,7 +103,7 @@ func etcdName(client, name string) string {
 }
 
 // id returns the member with the given ID.
-func (a etcdAgreed) id(id string) (etcd.Member, bool) {
+func (a membership) id(id string) (etcd.Member, bool) {
 	i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID == id })
 	if i < 0 {
 		return etcd.Member{}, false
@@ -113,12 +113,12 @@ func (a etcdAgreed) id(id string) (etcd.Member, bool) {
 
 // find returns the member with the peer URL, or else the member with the name, whose address has then changed. It
 // ignores the member whose ID is exceptID.
-func (a etcdAgreed) find(peerURL, name, but string) (etcd.Member, bool) {
+func (a membership) find(peerURL, name, exceptID string) (etcd.Member, bool) {
 	for _, is := range []func(m etcd.Member) bool{
 		func(m etcd.Member) bool { return slices.Contains(m.PeerURLs, peerURL) },
 		func(m etcd.Member) bool { return m.Name == name && name != "" },
 	} {
-		if i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID != but && is(m) }); i >= 0 {
+		if i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID != exceptID && is(m) }); i >= 0 {
 			return a.members[i], true
 		}
 	}
@@ -126,14 +126,14 @@ func (a etcdAgreed) find(peerURL, name, but string) (etcd.Member, bool) {
 }
 
 // observe converts a member to an observation.
-func (a etcdAgreed) observe(m etcd.Member) resource.Observed {
+func (a membership) observe(m etcd.Member) resource.Observed {
 	return resource.Observed{State: resource.Present, Values: map[string]string{
 		"id": m.ID, "name": m.Name, "peer URLs": strings.Join(m.PeerURLs, ","), "learner": resource.YesNo(m.Learner),
 	}}
 }
 
 // displayName returns a member's name for messages. A member that has never started has no name.
-func called(m etcd.Member) string {
+func displayName(m etcd.Member) string {
 	if m.Name == "" {
 		return "the unstarted member at " + strings.Join(m.PeerURLs, " or ")
 	}

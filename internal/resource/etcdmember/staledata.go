@@ -63,7 +63,7 @@ func (s StaleData) Diff(o resource.Observed) []resource.Change {
 // Apply changes nothing unless a quorum of the other members confirms that the member is not listed. It leaves the Pod
 // without a manifest: with the old flags and an empty directory, etcd could bootstrap a second cluster.
 func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	agreed, err := etcdServers(s.Servers).look(ctx, env, s.Client)
+	agreed, err := etcdServers(s.Servers).loadMembers(ctx, env, s.Client)
 	if err != nil {
 		return fmt.Errorf("%s is not set aside: %w", s.memberDir(), err)
 	}

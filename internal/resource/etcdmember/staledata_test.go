@@ -31,7 +31,7 @@ func staleHost(t *testing.T, c *etcdfake.Cluster, id string) (*fake.Machine, *re
 		manifestDir + "/etcd.yaml":                        "kind: Pod\n",
 		dataDir + "/" + etcdfake.SegmentPath:              etcdfake.Segment(id, "c1", 1, 2),
 	} {
-		resourcetest.Lay(t, env, file, content)
+		resourcetest.WriteFile(t, env, file, content)
 	}
 	return m, env, etcdmember.StaleData{Pod: "etcd", ManifestDir: manifestDir, DataDir: dataDir, MemberID: id,
 		ClusterID: "c1", Servers: []string{c.URL("cp1"), c.URL("cp2")}}
@@ -91,8 +91,8 @@ func TestStaleDataResumes(t *testing.T) {
 		if resourcetest.Content(t, env, kept) != etcdfake.Segment("dead", "c1", 1, 2) {
 			t.Errorf("interrupted at %d, the data is not kept", point)
 		}
-		resourcetest.Lay(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("beef", "c1"))
-		if got := differs(t, r, env); got != "" {
+		resourcetest.WriteFile(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("beef", "c1"))
+		if got := pendingChanges(t, r, env); got != "" {
 			t.Errorf("the replacement's data would change: %s", got)
 		}
 	}
@@ -119,7 +119,7 @@ func TestRolledBack(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := fake.New("cp3", nil)
 			env := m.Env(nil)
-			resourcetest.Lay(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("a", "c1", c.lastIndex))
+			resourcetest.WriteFile(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("a", "c1", c.lastIndex))
 			runtime := &fake.Runtime{Pods: []*cri.PodSandbox{resourcetest.Sandbox("p", "kube-system", "etcd-cp3")},
 				Ended: map[string]*cri.ContainerStatus{}}
 			add := func(state cri.ContainerState, output string) {
@@ -127,7 +127,7 @@ func TestRolledBack(t *testing.T) {
 				runtime.Containers = append(runtime.Containers, &cri.Container{Id: id, PodSandboxId: "p", State: state,
 					Metadata: &cri.ContainerMetadata{Name: "etcd"}, CreatedAt: int64(len(runtime.Containers))})
 				runtime.Ended[id] = &cri.ContainerStatus{LogPath: "/var/log/" + id}
-				resourcetest.Lay(t, env, "/var/log/"+id, "2026-01-01T00:00:00Z stderr F "+output+"\n")
+				resourcetest.WriteFile(t, env, "/var/log/"+id, "2026-01-01T00:00:00Z stderr F "+output+"\n")
 			}
 			for _, output := range c.exits {
 				add(cri.ContainerState_CONTAINER_EXITED, output)

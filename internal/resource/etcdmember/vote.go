@@ -48,7 +48,7 @@ func (v Vote) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	return err
 }
 
-func (v Vote) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why string, err error) {
+func (v Vote) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
 	m, listed := a.find(v.PeerURL, v.Name, v.Replaces)
 	switch {
 	case !listed:

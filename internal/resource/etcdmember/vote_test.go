@@ -12,13 +12,13 @@ import (
 func TestEtcdVote(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	v := etcdmember.Vote{Member: etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}}
-	if got := differs(t, v, env); got != "member: absent → voter" {
+	if got := pendingChanges(t, v, env); got != "member: absent → voter" {
 		t.Errorf("got %s", got)
 	}
-	passes(t, v.Apply(t.Context(), env, resource.Observed{}),
+	wantTransient(t, v.Apply(t.Context(), env, resource.Observed{}),
 		"cp4 cannot be promoted in etcd: no member is listed at "+peer4)
 	resourcetest.Settled(t, v.Member, env)
-	if got := differs(t, v, env); got != "member: learner → voter" {
+	if got := pendingChanges(t, v, env); got != "member: learner → voter" {
 		t.Errorf("got %s", got)
 	}
 	var said []string
@@ -58,7 +58,7 @@ func TestEtcdVoteFails(t *testing.T) {
 	m := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}
 	resourcetest.Settled(t, m, env)
 	refuse(c, "promote", "etcdserver: no leader")
-	passes(t, (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}),
+	wantTransient(t, (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}),
 		"promoting cp4 in etcd: no leader")
 	// A member that was promoted meanwhile is not an error.
 	refuse(c, "promote", "etcdserver: can only promote a learner member")

@@ -36,7 +36,7 @@ func HostsBlocks(b Block, template string) []resource.Resource {
 
 const (
 	// onceTimeout is how long a block waits for its Once endpoint. An API server may be starting in the same run.
-	onceTime = 2 * time.Minute
+	onceTimeout = 2 * time.Minute
 	// oncePause is the delay between two probes of the Once endpoint.
 	oncePause = 200 * time.Millisecond
 )
@@ -55,7 +55,7 @@ func (b Block) begin() string { return BlockBegin + b.Name + "\n" }
 func (b Block) end() string { return BlockEnd + b.Name + "\n" }
 
 // withMarkers returns the block's text including the marker lines.
-func (b Block) whole() string {
+func (b Block) withMarkers() string {
 	text := b.Text
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
@@ -105,7 +105,7 @@ func lineIndex(text, line string) int {
 }
 
 // insertInto returns text with the block replaced or, if text has no such block, appended.
-func (b Block) into(text string) (string, error) {
+func (b Block) insertInto(text string) (string, error) {
 	before, block, after, err := b.cut(text)
 	if err != nil {
 		return "", err
@@ -116,7 +116,7 @@ func (b Block) into(text string) (string, error) {
 	if block == "" && before != "" && !strings.HasSuffix(before, "\n") {
 		before += "\n"
 	}
-	return before + b.whole() + after, nil
+	return before + b.withMarkers() + after, nil
 }
 
 // Observe reads the file.
@@ -145,7 +145,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 			o.Values["digest"] = "not last"
 		}
 	}
-	if before+b.whole()+after != f.Text || b.Last && after != "" {
+	if before+b.withMarkers()+after != f.Text || b.Last && after != "" {
 		f.Observe(&o)
 	}
 	return o, nil
@@ -153,12 +153,12 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 
 // Diff shows the lines of the file that change.
 func (b Block) Diff(o resource.Observed) []resource.Change {
-	want := resource.DigestOf([]byte(b.whole()))
+	want := resource.DigestOf([]byte(b.withMarkers()))
 	if o.State == resource.Present && o.Value("digest") == want {
 		return nil
 	}
 	c := resource.Change{What: "content"}
-	if updated, err := b.into(o.Text); err == nil {
+	if updated, err := b.insertInto(o.Text); err == nil {
 		c.Lines = resource.DiffLines(o.Text, updated)
 	}
 	return []resource.Change{c}
@@ -166,12 +166,12 @@ func (b Block) Diff(o resource.Observed) []resource.Change {
 
 // wait waits until the Once endpoint responds.
 func (b Block) wait(ctx context.Context, env *resource.Env) error {
-	why, err := resource.Patiently(ctx, env, oncePause, onceTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, oncePause, onceTimeout, func(ctx context.Context) (string, error) {
 		return b.Once.Check(ctx, env)
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf("%s was not changed, because it would direct clients to an endpoint that does not respond: after %s, %s", b.Path,
-			onceTime, why)
+			onceTimeout, why)
 	}
 	return err
 }
@@ -187,7 +187,7 @@ func (b Block) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil {
 		return err
 	}
-	text, err := b.into(f.Text)
+	text, err := b.insertInto(f.Text)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func TestBlockInto(t *testing.T) {
 			resourcetest.Write("/f", c.before)(t, m, env)
 			b := files.Block{Path: "/f", Name: "h", Text: "new"}
 			resourcetest.Settled(t, b, env)
-			if got, want := look(t, env.Files, "/f"), quoted(c.want); got != want {
+			if got, want := describePath(t, env.Files, "/f"), quoted(c.want); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		})
@@ -48,7 +48,7 @@ func TestBlockStaysLast(t *testing.T) {
 	env := m.Env(nil)
 	resourcetest.Write("/f", "a\n"+block+"appended")(t, m, env)
 	resourcetest.Settled(t, files.Block{Path: "/f", Name: "h", Text: "ours", Last: true}, env)
-	if got, want := look(t, env.Files, "/f"), quoted("a\nappended\n"+block); got != want {
+	if got, want := describePath(t, env.Files, "/f"), quoted("a\nappended\n"+block); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -85,7 +85,7 @@ func TestBlockFollowsALink(t *testing.T) {
 		t.Fatal(err)
 	}
 	resourcetest.Settled(t, b, env)
-	if got := look(t, env.Files, "/etc/f"); got != "link to ../run/f" {
+	if got := describePath(t, env.Files, "/etc/f"); got != "link to ../run/f" {
 		t.Errorf("the symlink became %s", got)
 	}
 	if err := b.Undo(t.Context(), env, o); err != nil {
@@ -115,7 +115,7 @@ func TestBlockLeavesWhatOthersWrote(t *testing.T) {
 	if err := b.Undo(t.Context(), env, o); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := look(t, env.Files, "/f"), quoted("mine\n"); got != want {
+	if got, want := describePath(t, env.Files, "/f"), quoted("mine\n"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -133,7 +133,7 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
-	if got := look(t, env.Files, "/f"); !strings.Contains(got, "kubewright h\\nx\\n") || asked != 3 {
+	if got := describePath(t, env.Files, "/f"); !strings.Contains(got, "kubewright h\\nx\\n") || asked != 3 {
 		t.Errorf("after %d probes, the file is %s", asked, got)
 	}
 	resourcetest.Settled(t, b, env)
@@ -150,7 +150,7 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 	if err := b.Apply(ctx, env, resource.Observed{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
-	if got := look(t, env.Files, "/f"); strings.Contains(got, "y") {
+	if got := describePath(t, env.Files, "/f"); strings.Contains(got, "y") {
 		t.Errorf("the block was written although the endpoint is down: %s", got)
 	}
 }

@@ -14,7 +14,7 @@ func TestClusterFileReport(t *testing.T) {
 		len(got.(files.ClusterFileFound).Content) > 0 {
 		t.Errorf("without a stored file: %v, %v", got, err)
 	}
-	resourcetest.Lay(t, env, files.ClusterFilePath, "# ours\n")
+	resourcetest.WriteFile(t, env, files.ClusterFilePath, "# ours\n")
 	if got, err := (files.ClusterFileReport{}).Look(t.Context(), env); err != nil ||
 		string(got.(files.ClusterFileFound).Content) != "# ours\n" {
 		t.Errorf("%v, %v", got, err)
@@ -23,7 +23,7 @@ func TestClusterFileReport(t *testing.T) {
 	if got, err := healthy.Look(t.Context(), env); err != nil || len(got.(files.ClusterFileFound).Content) > 0 {
 		t.Errorf("without a stored healthy file: %v, %v", got, err)
 	}
-	resourcetest.Lay(t, env, files.HealthyFilePath, "# before\n")
+	resourcetest.WriteFile(t, env, files.HealthyFilePath, "# before\n")
 	if got, err := healthy.Look(t.Context(), env); err != nil ||
 		string(got.(files.ClusterFileFound).Content) != "# before\n" {
 		t.Errorf("%v, %v", got, err)

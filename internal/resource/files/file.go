@@ -83,25 +83,25 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	defer func() { _ = r.Close() }()
 	hash := sha256.New()
 	var text bytes.Buffer
-	if _, err := io.Copy(io.MultiWriter(hash, &limited{&text, resource.MaxText}), r); err != nil {
+	if _, err := io.Copy(io.MultiWriter(hash, &prefixWriter{&text, resource.MaxText}), r); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading %s: %w", f.Path, err)
 	}
 	o.Values["digest"] = "sha256:" + hex.EncodeToString(hash.Sum(nil))
 	if o.Values["digest"] != f.Digest && i.Size <= resource.MaxText {
-		o.Text, _ = f.shown(text.Bytes(), i.Mode)
+		o.Text, _ = f.displayText(text.Bytes(), i.Mode)
 	}
 	return o, nil
 }
 
 // displayText returns content in the form that users may see, given the file's permissions. It returns false if the
 // content must not be shown.
-func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
+func (f File) displayText(content []byte, mode fs.FileMode) (string, bool) {
 	switch {
 	case f.Secret || len(content) > resource.MaxText || !isText(content):
 		return "", false
 	case f.ShowMasked:
 		return resource.Mask(string(content)), true
-	case !public(mode):
+	case !worldReadable(mode):
 		return "", false
 	}
 	return string(content), true
@@ -109,15 +109,15 @@ func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
 
 // worldReadable reports whether mode lets all users read a file. Any other file may contain a secret, regardless of who
 // wrote it.
-func public(mode fs.FileMode) bool { return mode&0o004 != 0 }
+func worldReadable(mode fs.FileMode) bool { return mode&0o004 != 0 }
 
 // prefixWriter keeps the first max bytes written to it and discards the rest.
-type limited struct {
+type prefixWriter struct {
 	b   *bytes.Buffer
 	max int
 }
 
-func (l *limited) Write(p []byte) (int, error) {
+func (l *prefixWriter) Write(p []byte) (int, error) {
 	l.b.Write(p[:min(len(p), l.max-l.b.Len())])
 	return len(p), nil
 }
@@ -127,7 +127,7 @@ func isText(b []byte) bool { return utf8.Valid(b) && !bytes.ContainsRune(b, 0) }
 func (f File) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		c := resource.Change{What: "present", Old: "absent", New: "present"}
-		if text, ok := f.shown(f.Content, f.mode()); ok {
+		if text, ok := f.displayText(f.Content, f.mode()); ok {
 			c.Lines = resource.DiffLines("", text)
 		}
 		return []resource.Change{c}
@@ -155,7 +155,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 // contentChange describes a change of the file's content.
 func (f File) contentChange(o resource.Observed) resource.Change {
 	c := resource.Change{What: "content", Disturbs: f.Disturbs}
-	text, ok := f.shown(f.Content, f.mode())
+	text, ok := f.displayText(f.Content, f.mode())
 	switch {
 	case f.Secret:
 		c.Why = "secret content is not shown"
@@ -206,7 +206,7 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 	}
 	defer func() { _ = r.Close() }()
 	if f.EndsFirst.Name != "" && o.State == resource.Present {
-		if err := resource.EndStaticPod(ctx, env, f.EndsFirst); err != nil {
+		if err := resource.StopStaticPod(ctx, env, f.EndsFirst); err != nil {
 			return err
 		}
 	}

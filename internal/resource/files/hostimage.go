@@ -55,7 +55,7 @@ func (h HostImage) unpacked() resource.Record[map[string]string] {
 
 // fingerprint summarizes the metadata of a file in the image without reading the file. It returns "" if the file does
 // not exist.
-func (h HostImage) look(env *resource.Env, name string) (string, error) {
+func (h HostImage) fingerprint(env *resource.Env, name string) (string, error) {
 	i, err := env.Files.Stat(path.Join(h.Dir(), name))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -73,7 +73,7 @@ func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return resource.Observed{State: resource.Absent}, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(was)) {
-		if is, err := h.look(env, name); err != nil || is != was[name] {
+		if is, err := h.fingerprint(env, name); err != nil || is != was[name] {
 			return resource.Observed{State: resource.Present, Values: map[string]string{"changed": name}}, err
 		}
 	}
@@ -107,7 +107,7 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	}
 	looks := map[string]string{}
 	for name := range types {
-		is, err := h.look(env, name)
+		is, err := h.fingerprint(env, name)
 		if err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func writeEntry(env *resource.Env, to string, e *tar.Header, content io.Reader) 
 	case tar.TypeSymlink:
 		return env.Files.Link(e.Linkname, to)
 	case tar.TypeReg:
-		if err := resource.NeedRoom(env, path.Dir(to), e.Size, e.Name); err != nil {
+		if err := resource.RequireDiskSpace(env, path.Dir(to), e.Size, e.Name); err != nil {
 			return err
 		}
 		return env.Files.Write(to, a, content)

@@ -36,7 +36,7 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		o.Blocked = fmt.Sprintf("%s is a directory; move it away if it is not needed", l.Path)
 	}
 	if l.MustExist {
-		switch _, err := env.Files.Stat(l.leadsTo(l.Target)); {
+		switch _, err := env.Files.Stat(l.resolve(l.Target)); {
 		case errors.Is(err, fs.ErrNotExist):
 			o.Blocked = fmt.Sprintf(
 				"%s does not exist on this machine; correct the name, or install the package that provides it",
@@ -49,7 +49,7 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 }
 
 // resolve returns the absolute path of a link target.
-func (l Link) leadsTo(target string) string {
+func (l Link) resolve(target string) string {
 	if path.IsAbs(target) {
 		return path.Clean(target)
 	}
@@ -63,7 +63,7 @@ func (l Link) Diff(o resource.Observed) []resource.Change {
 		return []resource.Change{{What: "target", New: l.Target}}
 	case o.Value("type") != "link":
 		return []resource.Change{{What: "type", Old: o.Value("type"), New: "link to " + l.Target}}
-	case l.leadsTo(o.Value("target")) != l.leadsTo(l.Target):
+	case l.resolve(o.Value("target")) != l.resolve(l.Target):
 		return []resource.Change{{What: "target", Old: o.Value("target"), New: l.Target}}
 	}
 	return nil

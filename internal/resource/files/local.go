@@ -22,9 +22,9 @@ import (
 
 // Local accesses the files of this machine, or the files below another root directory.
 type Local struct {
-	tree   tree
-	whole  bool // true if the root is "/"
-	owners *localOwners
+	tree     tree
+	hostRoot bool // true if the root is "/"
+	owners   *localOwners
 }
 
 // tree is the subset of os.Root that Local uses. os.Root cannot follow symlinks with absolute targets, so the real root
@@ -44,19 +44,19 @@ type tree interface {
 }
 
 // hostTree implements tree for "/".
-type machine struct{}
+type hostTree struct{}
 
-func (machine) Lstat(name string) (fs.FileInfo, error)    { return os.Lstat(name) }
-func (machine) Readlink(name string) (string, error)      { return os.Readlink(name) }
-func (machine) Mkdir(name string, mode fs.FileMode) error { return os.Mkdir(name, mode) }
-func (machine) Symlink(target, name string) error         { return os.Symlink(target, name) }
-func (machine) Rename(from, to string) error              { return os.Rename(from, to) }
-func (machine) Remove(name string) error                  { return os.Remove(name) }
-func (machine) RemoveAll(name string) error               { return os.RemoveAll(name) }
-func (machine) Chmod(name string, mode fs.FileMode) error { return os.Chmod(name, mode) }
-func (machine) Lchown(name string, uid, gid int) error    { return os.Lchown(name, uid, gid) }
-func (machine) Close() error                              { return nil }
-func (machine) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, error) {
+func (hostTree) Lstat(name string) (fs.FileInfo, error)    { return os.Lstat(name) }
+func (hostTree) Readlink(name string) (string, error)      { return os.Readlink(name) }
+func (hostTree) Mkdir(name string, mode fs.FileMode) error { return os.Mkdir(name, mode) }
+func (hostTree) Symlink(target, name string) error         { return os.Symlink(target, name) }
+func (hostTree) Rename(from, to string) error              { return os.Rename(from, to) }
+func (hostTree) Remove(name string) error                  { return os.Remove(name) }
+func (hostTree) RemoveAll(name string) error               { return os.RemoveAll(name) }
+func (hostTree) Chmod(name string, mode fs.FileMode) error { return os.Chmod(name, mode) }
+func (hostTree) Lchown(name string, uid, gid int) error    { return os.Lchown(name, uid, gid) }
+func (hostTree) Close() error                              { return nil }
+func (hostTree) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, error) {
 	return os.OpenFile(name, flag, mode)
 }
 
@@ -64,7 +64,7 @@ func (machine) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, erro
 // the Local.
 func NewLocal(root string) (Local, error) {
 	if filepath.Clean(root) == "/" {
-		return Local{machine{}, true, &localOwners{}}, nil
+		return Local{hostTree{}, true, &localOwners{}}, nil
 	}
 	r, err := os.OpenRoot(root)
 	if err != nil {
@@ -77,8 +77,8 @@ func NewLocal(root string) (Local, error) {
 func (l Local) Close() error { return l.tree.Close() }
 
 // treePath converts an absolute path to the form that l.tree expects.
-func (l Local) in(name string) string {
-	if l.whole {
+func (l Local) treePath(name string) string {
+	if l.hostRoot {
 		return path.Clean(name)
 	}
 	return cmp.Or(strings.TrimPrefix(path.Clean("/"+name), "/"), ".")
@@ -86,13 +86,13 @@ func (l Local) in(name string) string {
 
 // Stat returns a file's metadata. It does not follow symlinks.
 func (l Local) Stat(name string) (resource.Info, error) {
-	fi, err := l.tree.Lstat(l.in(name))
+	fi, err := l.tree.Lstat(l.treePath(name))
 	if err != nil {
-		return resource.Info{}, notThere(err)
+		return resource.Info{}, notDirAsNotExist(err)
 	}
 	i := resource.Info{Type: fi.Mode().Type(), Mode: fi.Mode().Perm(), Size: fi.Size()}
 	if i.Type&fs.ModeSymlink != 0 {
-		if i.Link, err = l.tree.Readlink(l.in(name)); err != nil {
+		if i.Link, err = l.tree.Readlink(l.treePath(name)); err != nil {
 			return resource.Info{}, err
 		}
 	}
@@ -101,15 +101,15 @@ func (l Local) Stat(name string) (resource.Info, error) {
 		return resource.Info{}, fmt.Errorf("cannot determine the owner of %s", name)
 	}
 	i.ModTime, i.Changed, i.Inode = fi.ModTime(), time.Unix(st.Ctim.Unix()), st.Ino
-	if i.Owner, err = l.nameOf("/etc/passwd", st.Uid); err != nil {
+	if i.Owner, err = l.ownerName("/etc/passwd", st.Uid); err != nil {
 		return resource.Info{}, err
 	}
-	i.Group, err = l.nameOf("/etc/group", st.Gid)
+	i.Group, err = l.ownerName("/etc/group", st.Gid)
 	return i, err
 }
 
 // notDirAsNotExist makes ENOTDIR, the error for a path that passes through a regular file, match fs.ErrNotExist.
-func notThere(err error) error {
+func notDirAsNotExist(err error) error {
 	if errors.Is(err, syscall.ENOTDIR) {
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	}
@@ -118,9 +118,9 @@ func notThere(err error) error {
 
 // Open opens a file for reading. It follows symlinks.
 func (l Local) Open(name string) (io.ReadCloser, error) {
-	f, err := l.tree.OpenFile(l.in(name), os.O_RDONLY, 0)
+	f, err := l.tree.OpenFile(l.treePath(name), os.O_RDONLY, 0)
 	if err != nil {
-		return nil, notThere(err)
+		return nil, notDirAsNotExist(err)
 	}
 	return f, nil
 }
@@ -128,7 +128,7 @@ func (l Local) Open(name string) (io.ReadCloser, error) {
 // tempPath returns the temporary path at which a file is created before it is renamed to name. The path is
 // deterministic, so the next process replaces any leftover of a killed one. It starts with a dot, so programs that read
 // a whole directory skip it.
-func beside(name string) string {
+func tempPath(name string) string {
 	return path.Join(path.Dir(name), "."+path.Base(name)+".kubewright")
 }
 
@@ -137,7 +137,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := l.mkdirAll(path.Dir(name)); err != nil {
 		return err
 	}
-	temp := l.in(beside(name))
+	temp := l.treePath(tempPath(name))
 	if err := l.tree.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -154,7 +154,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if _, err := io.Copy(f, content); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
-	if err := l.own(temp, a); err != nil {
+	if err := l.setOwnerAndMode(temp, a); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
@@ -163,7 +163,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := f.Close(); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
-	if err := l.tree.Rename(temp, l.in(name)); err != nil {
+	if err := l.tree.Rename(temp, l.treePath(name)); err != nil {
 		return err
 	}
 	return l.sync(path.Dir(name))
@@ -171,7 +171,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 
 // sync flushes a directory's entries to disk.
 func (l Local) sync(dir string) error {
-	d, err := l.tree.OpenFile(l.in(dir), os.O_RDONLY, 0)
+	d, err := l.tree.OpenFile(l.treePath(dir), os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -179,12 +179,12 @@ func (l Local) sync(dir string) error {
 }
 
 // setOwnerAndMode sets the owner and mode of a file, given by its tree path.
-func (l Local) own(in string, a resource.Attributes) error {
-	uid, err := l.numberOf("/etc/passwd", a.Owner)
+func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
+	uid, err := l.ownerID("/etc/passwd", a.Owner)
 	if err != nil {
 		return err
 	}
-	gid, err := l.numberOf("/etc/group", a.Group)
+	gid, err := l.ownerID("/etc/group", a.Group)
 	if err != nil {
 		return err
 	}
@@ -204,11 +204,13 @@ func (l Local) own(in string, a resource.Attributes) error {
 }
 
 // SetAttributes sets a file's owner and mode if they differ.
-func (l Local) SetAttributes(name string, a resource.Attributes) error { return l.own(l.in(name), a) }
+func (l Local) SetAttributes(name string, a resource.Attributes) error {
+	return l.setOwnerAndMode(l.treePath(name), a)
+}
 
 // mkdirAll creates a directory and its missing parents, with mode 0755.
 func (l Local) mkdirAll(dir string) error {
-	fi, err := l.tree.Lstat(l.in(dir))
+	fi, err := l.tree.Lstat(l.treePath(dir))
 	switch {
 	case err == nil && fi.Mode()&fs.ModeSymlink != 0:
 		_, err := l.List(dir) // the symlink must point to a directory
@@ -217,7 +219,7 @@ func (l Local) mkdirAll(dir string) error {
 		return fmt.Errorf("%s is not a directory; move it away if it is not needed", dir)
 	case err == nil:
 		return nil
-	case !errors.Is(notThere(err), fs.ErrNotExist):
+	case !errors.Is(notDirAsNotExist(err), fs.ErrNotExist):
 		return err
 	}
 	return l.Mkdir(dir, resource.Attributes{Mode: 0o755})
@@ -230,21 +232,21 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 			return err
 		}
 	}
-	switch err := l.tree.Mkdir(l.in(name), 0o700); {
+	switch err := l.tree.Mkdir(l.treePath(name), 0o700); {
 	case err == nil:
-		if err := l.own(l.in(name), a); err != nil {
+		if err := l.setOwnerAndMode(l.treePath(name), a); err != nil {
 			return err
 		}
 		return l.sync(path.Dir(name))
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
-	if fi, err := l.tree.Lstat(l.in(name)); err != nil {
+	if fi, err := l.tree.Lstat(l.treePath(name)); err != nil {
 		return err
 	} else if !fi.IsDir() {
 		return fmt.Errorf("%s is a %s, not a directory; move it away if it is not needed", name, TypeName(fi.Mode().Type()))
 	}
-	return l.own(l.in(name), a)
+	return l.setOwnerAndMode(l.treePath(name), a)
 }
 
 // Link replaces a symlink atomically, by creating a temporary link and renaming it.
@@ -252,14 +254,14 @@ func (l Local) Link(target, name string) error {
 	if err := l.mkdirAll(path.Dir(name)); err != nil {
 		return err
 	}
-	temp := l.in(beside(name))
+	temp := l.treePath(tempPath(name))
 	if err := l.tree.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := l.tree.Symlink(target, temp); err != nil {
 		return err
 	}
-	if err := l.tree.Rename(temp, l.in(name)); err != nil {
+	if err := l.tree.Rename(temp, l.treePath(name)); err != nil {
 		_ = l.tree.Remove(temp)
 		return err
 	}
@@ -268,8 +270,8 @@ func (l Local) Link(target, name string) error {
 
 // Remove removes a file, a link or an empty directory.
 func (l Local) Remove(name string) error {
-	err := l.tree.Remove(l.in(name))
-	if errors.Is(notThere(err), fs.ErrNotExist) {
+	err := l.tree.Remove(l.treePath(name))
+	if errors.Is(notDirAsNotExist(err), fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
@@ -281,15 +283,15 @@ func (l Local) Remove(name string) error {
 // RemoveAll removes a path and everything below it. It never descends into other file systems, which may hold other
 // users' data. If the path is itself a mount point, the empty directory remains.
 func (l Local) RemoveAll(name string) error {
-	if l.whole {
+	if l.hostRoot {
 		if done, err := l.clearMounted(name); done || err != nil {
 			return err
 		}
 	}
-	if err := l.tree.RemoveAll(l.in(name)); err != nil {
+	if err := l.tree.RemoveAll(l.treePath(name)); err != nil {
 		return err
 	}
-	if err := l.sync(path.Dir(name)); !errors.Is(notThere(err), fs.ErrNotExist) {
+	if err := l.sync(path.Dir(name)); !errors.Is(notDirAsNotExist(err), fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -332,7 +334,7 @@ func (l Local) mountedBelow(name string) (itself bool, err error) {
 // Clear removes a directory's contents except lost+found. It removes nothing if anything is mounted below the
 // directory.
 func (l Local) Clear(name string) error {
-	if l.whole {
+	if l.hostRoot {
 		real, err := filepath.EvalSymlinks(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -359,7 +361,7 @@ func (l Local) empty(name string) error {
 		if h == lostAndFound {
 			continue
 		}
-		if err := l.tree.RemoveAll(l.in(path.Join(name, h))); err != nil {
+		if err := l.tree.RemoveAll(l.treePath(path.Join(name, h))); err != nil {
 			return err
 		}
 	}
@@ -368,7 +370,7 @@ func (l Local) empty(name string) error {
 
 // List returns the sorted names of a directory's entries.
 func (l Local) List(name string) ([]string, error) {
-	d, err := l.tree.OpenFile(l.in(name), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
+	d, err := l.tree.OpenFile(l.treePath(name), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -385,12 +387,12 @@ func (l Local) List(name string) ([]string, error) {
 
 // Move renames a file or directory. It fails if the destination exists.
 func (l Local) Move(from, to string) error {
-	if _, err := l.tree.Lstat(l.in(to)); err == nil {
+	if _, err := l.tree.Lstat(l.treePath(to)); err == nil {
 		return &fs.PathError{Op: "move", Path: to, Err: fs.ErrExist}
-	} else if !errors.Is(notThere(err), fs.ErrNotExist) {
+	} else if !errors.Is(notDirAsNotExist(err), fs.ErrNotExist) {
 		return err
 	}
-	if err := l.tree.Rename(l.in(from), l.in(to)); err != nil {
+	if err := l.tree.Rename(l.treePath(from), l.treePath(to)); err != nil {
 		return err
 	}
 	if path.Dir(from) != path.Dir(to) {
@@ -404,8 +406,8 @@ func (l Local) Move(from, to string) error {
 // Free returns the available bytes on the file system that contains, or would contain, a path.
 func (l Local) Free(name string) (uint64, error) {
 	for dir := path.Clean(name); ; dir = path.Dir(dir) {
-		f, err := l.tree.OpenFile(l.in(dir), os.O_RDONLY|unix.O_NONBLOCK, 0)
-		if errors.Is(notThere(err), fs.ErrNotExist) && dir != "/" {
+		f, err := l.tree.OpenFile(l.treePath(dir), os.O_RDONLY|unix.O_NONBLOCK, 0)
+		if errors.Is(notDirAsNotExist(err), fs.ErrNotExist) && dir != "/" {
 			continue
 		}
 		if err != nil {

@@ -53,7 +53,7 @@ func eachFiles(t *testing.T, test func(t *testing.T, f resource.Files)) {
 }
 
 // describePath returns a description of the file at path.
-func look(t *testing.T, f resource.Files, path string) string {
+func describePath(t *testing.T, f resource.Files, path string) string {
 	t.Helper()
 	i, err := f.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -184,7 +184,7 @@ func TestFiles(t *testing.T) {
 					t.Errorf("got error %v", err)
 				}
 				for path, want := range c.want {
-					if got := look(t, f, path); got != want {
+					if got := describePath(t, f, path); got != want {
 						t.Errorf("%s is %s, want %s", path, got, want)
 					}
 				}

@@ -17,11 +17,11 @@ import (
 // safe for concurrent use.
 type localOwners struct {
 	mu   sync.Mutex
-	read map[string]ownersRead // keyed by path
+	read map[string]cachedOwners // keyed by path
 }
 
 // cachedOwners is the parsed content of one of the two files.
-type ownersRead struct {
+type cachedOwners struct {
 	file   fileState
 	owners []localOwner
 }
@@ -40,7 +40,7 @@ type fileState struct {
 }
 
 // statFileState extracts the fileState from fi. It returns false if fi does not describe a real file.
-func stateOf(fi fs.FileInfo) (s fileState, ok bool) {
+func statFileState(fi fs.FileInfo) (s fileState, ok bool) {
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	if !ok {
 		return fileState{}, false
@@ -50,18 +50,18 @@ func stateOf(fi fs.FileInfo) (s fileState, ok bool) {
 
 // readOwners returns the entries of passwd(5) or group(5) in order. Users and groups from a network directory are not
 // included and must be given by numeric ID.
-func (l Local) named(file string) ([]localOwner, error) {
+func (l Local) readOwners(file string) ([]localOwner, error) {
 	l.owners.mu.Lock()
 	defer l.owners.mu.Unlock()
 	// For a symlink, this is the state of the link, which never matches the cached file, so the file is read every
 	// time.
-	if fi, err := l.tree.Lstat(l.in(file)); err == nil {
+	if fi, err := l.tree.Lstat(l.treePath(file)); err == nil {
 		read, there := l.owners.read[file]
-		if now, ok := stateOf(fi); ok && there && now == read.file {
+		if now, ok := statFileState(fi); ok && there && now == read.file {
 			return read.owners, nil
 		}
 	}
-	f, err := l.tree.OpenFile(l.in(file), os.O_RDONLY, 0)
+	f, err := l.tree.OpenFile(l.treePath(file), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return []localOwner{{"root", 0}}, nil
 	}
@@ -80,11 +80,11 @@ func (l Local) named(file string) ([]localOwner, error) {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
 	}
 	owners := parseOwners(string(b))
-	if state, ok := stateOf(fi); ok {
+	if state, ok := statFileState(fi); ok {
 		if l.owners.read == nil {
-			l.owners.read = map[string]ownersRead{}
+			l.owners.read = map[string]cachedOwners{}
 		}
-		l.owners.read[file] = ownersRead{state, owners}
+		l.owners.read[file] = cachedOwners{state, owners}
 	}
 	return owners, nil
 }
@@ -105,8 +105,8 @@ func parseOwners(text string) []localOwner {
 }
 
 // ownerName returns the name for a numeric ID, or the number itself if the ID has no name.
-func (l Local) nameOf(file string, id uint32) (string, error) {
-	owners, err := l.named(file)
+func (l Local) ownerName(file string, id uint32) (string, error) {
+	owners, err := l.readOwners(file)
 	for _, o := range owners {
 		if o.id == id {
 			return o.name, nil
@@ -116,12 +116,12 @@ func (l Local) nameOf(file string, id uint32) (string, error) {
 }
 
 // ownerID returns the numeric ID for a name. An empty name means root.
-func (l Local) numberOf(file, name string) (int, error) {
+func (l Local) ownerID(file, name string) (int, error) {
 	name = cmp.Or(name, "root")
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {
 		return int(id), nil
 	}
-	owners, err := l.named(file)
+	owners, err := l.readOwners(file)
 	for _, o := range owners {
 		if o.name == name {
 			return int(o.id), nil

@@ -58,7 +58,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 				if i, err := l.Stat("/etc"); err != nil || i.Owner != owner {
 					t.Errorf("%s: the owner is %s, %v; want %s", what, i.Owner, err, owner)
 				}
-				if id, err := l.numberOf("/etc/passwd", owner); err != nil || strconv.Itoa(id) != me {
+				if id, err := l.ownerID("/etc/passwd", owner); err != nil || strconv.Itoa(id) != me {
 					t.Errorf("%s: the ID of %s is %d, %v", what, owner, id, err)
 				}
 			})
@@ -89,10 +89,10 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	if err := os.Remove(passwd); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := l.numberOf("/etc/passwd", "ottilie"); err == nil {
+	if id, err := l.ownerID("/etc/passwd", "ottilie"); err == nil {
 		t.Errorf("without a passwd file, ottilie has ID %d", id)
 	}
-	if id, err := l.numberOf("/etc/passwd", "root"); err != nil || id != 0 {
+	if id, err := l.ownerID("/etc/passwd", "root"); err != nil || id != 0 {
 		t.Errorf("without a passwd file, root has ID %d, %v", id, err)
 	}
 }

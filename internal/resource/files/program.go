@@ -54,7 +54,7 @@ type Stamp struct {
 	Content string    `json:"content,omitempty"` // digest of the uncompressed blob
 }
 
-func (s Stamp) fits(i resource.Info) bool {
+func (s Stamp) matches(i resource.Info) bool {
 	return s.Size == i.Size && s.Inode == i.Inode && s.ModTime.Equal(i.ModTime) && s.Changed.Equal(i.Changed)
 }
 
@@ -126,7 +126,7 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 		return map[string]string{"type": v["type"], "target": i.Link}, nil
 	case i.Type != 0:
 		return v, nil
-	case s.Path == name && s.fits(i):
+	case s.Path == name && s.matches(i):
 		v["digest"] = s.Digest
 		return v, nil
 	}
@@ -177,7 +177,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 		command = "script that runs " + path.Base(p.Path)
 	}
 	for _, c := range p.Commands {
-		if !p.has(o, c) {
+		if !p.hasCommand(o, c) {
 			changes = append(changes, resource.Change{What: "command " + c, Old: linkName(o, c), New: command})
 		}
 	}
@@ -185,7 +185,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 }
 
 // hasCommand reports whether the file at a command's path is acceptable.
-func (p Program) has(o resource.Observed, command string) bool {
+func (p Program) hasCommand(o resource.Observed, command string) bool {
 	linked := linkName(o, command) == "link to "+path.Base(p.Path)
 	if t := o.Value(command + " type"); p.Replaceable {
 		return t == "file" || t == "link" && !linked
@@ -194,7 +194,7 @@ func (p Program) has(o resource.Observed, command string) bool {
 }
 
 // installCommand creates the symlink or script through which a command runs the binary.
-func (p Program) put(env *resource.Env, command string) error {
+func (p Program) installCommand(env *resource.Env, command string) error {
 	if !p.Replaceable {
 		return env.Files.Link(path.Base(p.Path), p.link(command))
 	}
@@ -235,10 +235,10 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 		return err
 	}
 	for _, c := range p.Commands {
-		if p.has(o, c) {
+		if p.hasCommand(o, c) {
 			continue
 		}
-		if err := p.put(env, c); err != nil {
+		if err := p.installCommand(env, c); err != nil {
 			return fmt.Errorf("linking %s to %s: %w", p.link(c), path.Base(p.Path), err)
 		}
 	}
@@ -257,7 +257,7 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 		return fmt.Errorf("unpacking program %s: %w", p.Name, err)
 	}
 	defer r.close()
-	if err := resource.NeedRoom(env, path.Dir(p.Path), r.size, "program "+p.Name); err != nil {
+	if err := resource.RequireDiskSpace(env, path.Dir(p.Path), r.size, "program "+p.Name); err != nil {
 		return err
 	}
 	if err := env.Files.Write(p.Path, resource.Attributes{Mode: programMode}, r); err != nil {
@@ -354,11 +354,11 @@ func (r *programReader) Read(b []byte) (int, error) {
 
 // programChunk is the write size for binaries, in bytes. Large writes cost the file system a third less (ext4, Linux
 // 6.18).
-const programPiece = 256 << 10
+const programChunk = 256 << 10
 
 // WriteTo implements io.WriterTo, so that io.Copy writes large chunks.
 func (r *programReader) WriteTo(w io.Writer) (int64, error) {
-	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, programPiece))
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, programChunk))
 }
 
 func (r *programReader) close() { _ = r.zstd.Close() }
@@ -398,7 +398,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 		if err != nil {
 			continue
 		}
-		if i, err := env.Files.Stat(s.Path); err == nil && s.fits(i) {
+		if i, err := env.Files.Stat(s.Path); err == nil && s.matches(i) {
 			all[s.Blob] = s
 		}
 	}

@@ -30,7 +30,7 @@ func (d SetAside) ID() resource.ID { return resource.ID{Kind: "set-aside", Name:
 
 // Observe sets the value "there" if there is data to move. The state is always Present.
 func (d SetAside) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	there, err := d.there(env)
+	there, err := d.needsMove(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -41,19 +41,19 @@ func (d SetAside) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
-func (d SetAside) there(env *resource.Env) (bool, error) {
+func (d SetAside) needsMove(env *resource.Env) (bool, error) {
 	if is, err := env.Files.Stat(d.Path); err == nil && !is.Type.IsDir() && d.Unless == "" {
 		return true, nil
 	}
-	holds, err := holdsSomething(env, d.Path)
+	holds, err := isNonEmptyDir(env, d.Path)
 	if err != nil || !holds || d.Unless == "" {
 		return holds, err
 	}
-	used, err := holdsSomething(env, path.Join(d.Path, d.Unless))
+	used, err := isNonEmptyDir(env, path.Join(d.Path, d.Unless))
 	return !used, err
 }
 
-func holdsSomething(env *resource.Env, dir string) (bool, error) {
+func isNonEmptyDir(env *resource.Env, dir string) (bool, error) {
 	names, err := env.Files.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

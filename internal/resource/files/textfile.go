@@ -76,7 +76,7 @@ func (f TextFile) Write(env *resource.Env, text string) error {
 // Observe stores the text in o for display. It does so only for a world-readable text file of limited size, because a
 // file such as fstab(5) may contain passwords.
 func (f TextFile) Observe(o *resource.Observed) {
-	if public(f.Attributes.Mode) && len(f.Text) <= resource.MaxText && isText([]byte(f.Text)) {
+	if worldReadable(f.Attributes.Mode) && len(f.Text) <= resource.MaxText && isText([]byte(f.Text)) {
 		o.Text = f.Text
 	}
 }

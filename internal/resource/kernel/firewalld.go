@@ -50,7 +50,7 @@ func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) 
 		return resource.Observed{}, err
 	}
 	o.Values["zone"] = zone
-	f, zone = f.within(zone), cmp.Or(zone, in.Zone)
+	f, zone = f.forZone(zone), cmp.Or(zone, in.Zone)
 	if len(f.rules())+len(in.Was) == 0 {
 		return o, nil
 	}
@@ -63,10 +63,10 @@ func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) 
 		return resource.Observed{}, err
 	}
 	for _, r := range f.rules() {
-		o.Values[r.key()] = r.howFar(now, boot)
+		o.Values[r.key()] = r.firewalldState(now, boot)
 	}
 	for _, r := range f.unwanted(in) {
-		o.Values[noMore+r.key()] = r.howFar(now, boot)
+		o.Values[obsoletePrefix+r.key()] = r.firewalldState(now, boot)
 	}
 	return o, nil
 }

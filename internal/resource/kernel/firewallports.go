@@ -44,7 +44,7 @@ func (f FirewallPorts) name() string {
 }
 
 // forZone returns the rules that are wanted, given the observed zone.
-func (f FirewallPorts) within(zone string) FirewallPorts {
+func (f FirewallPorts) forZone(zone string) FirewallPorts {
 	if f.Interface != "" && zone == "" {
 		f.Ports, f.Protocols, f.Sources = nil, nil, nil
 	}
@@ -123,21 +123,21 @@ func (f FirewallPorts) Observe(ctx context.Context, env *resource.Env) (resource
 }
 
 // addedRules records the rules that Kubewright added to a firewall. It is written before they are added.
-type letIn struct {
+type addedRules struct {
 	// Zone is the firewalld zone in which the ports were opened.
 	Zone string `json:"zone,omitempty"`
 	// Was holds each rule's original state, keyed by rule.key.
 	Was map[string]string `json:"was"`
 }
 
-func (f FirewallPorts) record() resource.Record[letIn] {
-	return resource.Record[letIn]{
+func (f FirewallPorts) record() resource.Record[addedRules] {
+	return resource.Record[addedRules]{
 		Path: resource.Dir + "/firewall-" + f.name() + ".json", IfRemoved: "the ports that Kubewright opened stay open",
 	}
 }
 
 // writeRecord writes the record, or removes it if it is empty.
-func (f FirewallPorts) writeRecord(env *resource.Env, in letIn) error {
+func (f FirewallPorts) writeRecord(env *resource.Env, in addedRules) error {
 	if len(in.Was) == 0 {
 		return env.Files.Remove(f.record().Path)
 	}
@@ -145,7 +145,7 @@ func (f FirewallPorts) writeRecord(env *resource.Env, in letIn) error {
 }
 
 // rules returns the recorded rules in sorted order.
-func (in letIn) rulesOf() []rule {
+func (in addedRules) rules() []rule {
 	var rules []rule
 	for _, key := range slices.Sorted(maps.Keys(in.Was)) {
 		kind, what, _ := strings.Cut(key, " ")
@@ -155,17 +155,17 @@ func (in letIn) rulesOf() []rule {
 }
 
 // unwanted returns the rules that Kubewright added and that are no longer wanted.
-func (f FirewallPorts) unwanted(in letIn) []rule {
+func (f FirewallPorts) unwanted(in addedRules) []rule {
 	wanted := f.rules()
-	return slices.DeleteFunc(in.rulesOf(), func(r rule) bool { return slices.Contains(wanted, r) })
+	return slices.DeleteFunc(in.rules(), func(r rule) bool { return slices.Contains(wanted, r) })
 }
 
 // obsoletePrefix starts the keys of the observed values for rules that are no longer wanted.
-const noMore = "no more "
+const obsoletePrefix = "no more "
 
 // firewalldState returns the rule's state, given firewalld's runtime and permanent configuration.
-func (r rule) howFar(now, boot []string) string {
-	switch now, boot := r.among(now), r.among(boot); {
+func (r rule) firewalldState(now, boot []string) string {
+	switch now, boot := r.coveredBy(now), r.coveredBy(boot); {
 	case now && boot:
 		return firewallOpen
 	case now:
@@ -178,7 +178,7 @@ func (r rule) howFar(now, boot []string) string {
 
 // coveredBy reports whether the open ports, protocols and sources include this rule. firewalld merges adjacent ports
 // into ranges.
-func (r rule) among(open []string) bool {
+func (r rule) coveredBy(open []string) bool {
 	if r.kind == "protocol" {
 		return slices.Contains(open, r.what)
 	}
@@ -230,7 +230,7 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, r := range f.rules() {
-		o.Values[r.key()] = r.amongUFW(added)
+		o.Values[r.key()] = r.ufwState(added)
 		if r.what == "vrrp" && o.Value(r.key()) == firewallClosed {
 			if err := r.observeVRRP(ctx, env, &o); err != nil {
 				return resource.Observed{}, err
@@ -242,7 +242,7 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 		return resource.Observed{}, err
 	}
 	for _, r := range f.unwanted(in) {
-		o.Values[noMore+r.key()] = r.amongUFW(added)
+		o.Values[obsoletePrefix+r.key()] = r.ufwState(added)
 	}
 	return o, nil
 }
@@ -266,7 +266,7 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 }
 
 // ufwState returns the rule's state, given the output of "ufw show added".
-func (r rule) amongUFW(added string) string {
+func (r rule) ufwState(added string) string {
 	want := "ufw " + strings.Join(r.ufw(), " ")
 	for line := range strings.Lines(added) {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), want); ok &&
@@ -298,13 +298,13 @@ func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 	var changes []resource.Change
-	for _, r := range f.within(o.Value("zone")).rules() {
+	for _, r := range f.forZone(o.Value("zone")).rules() {
 		if was := o.Value(r.key()); was != firewallOpen {
 			changes = append(changes, resource.Change{What: r.key(), Old: was, New: firewallOpen})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
-		if key, ok := strings.CutPrefix(name, noMore); ok {
+		if key, ok := strings.CutPrefix(name, obsoletePrefix); ok {
 			changes = append(changes, resource.Change{What: key, Old: o.Value(name), New: firewallClosed,
 				Why: "opened by Kubewright and no longer needed"})
 		}
@@ -318,14 +318,14 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 	if err != nil {
 		return err
 	}
-	f = f.within(o.Value("zone"))
+	f = f.forZone(o.Value("zone"))
 	gone := f.unwanted(in)
 	if in.Zone != "" && in.Zone != o.Value("zone") {
-		gone = in.rulesOf() // the zone changed, so all recorded rules are obsolete
+		gone = in.rules() // the zone changed, so all recorded rules are obsolete
 	}
 	// Remove first: an obsolete rule, such as a port range, may cover wanted rules, which then have to be added.
 	if len(gone) > 0 {
-		if err := f.shut(ctx, env, gone, in, o); err != nil {
+		if err := f.removeRules(ctx, env, gone, in, o); err != nil {
 			return err
 		}
 		for _, r := range gone {
@@ -366,7 +366,7 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 }
 
 // removeRules removes rules that Kubewright added. A rule that was already open before stays open.
-func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule, in letIn, o resource.Observed) error {
+func (f FirewallPorts) removeRules(ctx context.Context, env *resource.Env, rules []rule, in addedRules, o resource.Observed) error {
 	if f.Tool != "ufw" {
 		err := firewalld(ctx, env, firewalldCommand(o), in.Zone, "remove", rules, in.Was)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -382,7 +382,7 @@ func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule
 		return err
 	}
 	for _, r := range rules {
-		if r.amongUFW(added) != firewallOpen {
+		if r.ufwState(added) != firewallOpen {
 			continue // only rules that exist can be deleted
 		}
 		command := r.ufw() // "delete" goes before "allow"
@@ -404,7 +404,7 @@ func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
-	if err := f.shut(ctx, env, in.rulesOf(), in, o); err != nil {
+	if err := f.removeRules(ctx, env, in.rules(), in, o); err != nil {
 		return err
 	}
 	return env.Files.Remove(f.record().Path)

@@ -29,7 +29,7 @@ func (f Forwarding) program() string {
 
 // inspect reports whether the policy is DROP, and which rules are present and missing. If iptables cannot list the
 // chain, the machine is assumed to have none.
-func (f Forwarding) look(ctx context.Context, env *resource.Env) (drops bool, has, lacks []string, err error) {
+func (f Forwarding) inspect(ctx context.Context, env *resource.Env) (drops bool, has, lacks []string, err error) {
 	said, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, nil, nil, err
@@ -48,7 +48,7 @@ func (f Forwarding) look(ctx context.Context, env *resource.Env) (drops bool, ha
 
 // Observe returns Absent if the packets are dropped.
 func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	drops, _, lacks, err := f.look(ctx, env)
+	drops, _, lacks, err := f.inspect(ctx, env)
 	if drops && len(lacks) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -66,13 +66,13 @@ func (f Forwarding) Diff(o resource.Observed) []resource.Change {
 
 // Apply appends the rules.
 func (f Forwarding) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	_, _, lacks, err := f.look(ctx, env)
+	_, _, lacks, err := f.inspect(ctx, env)
 	return errors.Join(err, f.change(ctx, env, "-A", lacks))
 }
 
 // Undo deletes the rules.
 func (f Forwarding) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	_, has, _, err := f.look(ctx, env)
+	_, has, _, err := f.inspect(ctx, env)
 	return errors.Join(err, f.change(ctx, env, "-D", has))
 }
 

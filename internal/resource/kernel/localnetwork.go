@@ -38,7 +38,7 @@ func (Local) Unmount(path string) error {
 
 // Links returns the names of the network interfaces, using netlink(7).
 func (Local) Links() ([]string, error) {
-	links, err := whole(netlink.LinkList)
+	links, err := retryDump(netlink.LinkList)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := whole(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
+	found, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (Local) RemoveRoutes(to netip.Prefix) error {
 	if to.Addr().Is4() {
 		family = unix.AF_INET
 	}
-	routes, err := whole(func() ([]netlink.Route, error) { return netlink.RouteList(nil, family) })
+	routes, err := retryDump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, family) })
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (Local) RemoveIPSets(prefix string) error {
 }
 
 // retryDump repeats a netlink dump that was interrupted by a concurrent change.
-func whole[T any](list func() ([]T, error)) (found []T, err error) {
+func retryDump[T any](list func() ([]T, error)) (found []T, err error) {
 	for range 10 {
 		if found, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break

@@ -39,7 +39,7 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	case state == resource.ModuleAvailable:
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	return impossible(env, resource.Absent, why, m.Optional,
+	return observeUnsupported(env, resource.Absent, why, m.Optional,
 		"install the modules for the running kernel, or boot a kernel that has this module"), nil
 }
 
@@ -57,7 +57,7 @@ func (m Module) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	switch {
 	case err == nil:
 		return forgetUnsupported(env, m.ID())
-	case m.Optional != "" && cannot(err):
+	case m.Optional != "" && isUnsupported(err):
 		return markUnsupported(env, m.ID(), "", err)
 	}
 	return fmt.Errorf("loading kernel module %s: %w", m.Name, err)

@@ -104,7 +104,7 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if unit, ok := strings.CutPrefix(key, swapUnit); ok {
-			if err := stopForGood(ctx, env, unit); err != nil {
+			if err := stopAndMask(ctx, env, unit); err != nil {
 				return err
 			}
 		}
@@ -114,7 +114,7 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 		return fmt.Errorf("listing swap areas: %w", err)
 	}
 	for _, a := range areas {
-		env.Tell("turning off swap on " + a.Path)
+		env.ReportProgress("turning off swap on " + a.Path)
 		if err := env.Kernel.SwapOff(a.Path); err != nil {
 			return fmt.Errorf("turning off swap on %s (is there enough free memory for the swapped-out pages?): %w", a.Path, err)
 		}
@@ -123,7 +123,7 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 }
 
 // stopAndMask stops a unit and masks or disables it, so that nothing starts it again.
-func stopForGood(ctx context.Context, env *resource.Env, unit string) error {
+func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 	if err := env.Systemd.Stop(ctx, unit); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 			continue
 		}
 		active, file, _ := strings.Cut(previous.Values[key], " ")
-		if err := letStart(ctx, env, unit, active, file); err != nil {
+		if err := restoreUnit(ctx, env, unit, active, file); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 	if err != nil {
 		return fmt.Errorf("listing swap areas: %w", err)
 	}
-	for _, a := range areasOf(previous) {
+	for _, a := range observedAreas(previous) {
 		if slices.ContainsFunc(areas, func(on resource.SwapArea) bool { return on.Path == a.Path }) {
 			continue
 		}
@@ -176,7 +176,7 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 
 // observedAreas returns the swap areas in o in the order in which to turn them on. The order matters because the kernel
 // assigns decreasing priorities to areas without an explicit one.
-func areasOf(o resource.Observed) []resource.SwapArea {
+func observedAreas(o resource.Observed) []resource.SwapArea {
 	var areas []resource.SwapArea
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutPrefix(key, swapArea); ok {
@@ -192,7 +192,7 @@ func areasOf(o resource.Observed) []resource.SwapArea {
 }
 
 // restoreUnit is the reverse of stopAndMask.
-func letStart(ctx context.Context, env *resource.Env, unit, active, file string) error {
+func restoreUnit(ctx context.Context, env *resource.Env, unit, active, file string) error {
 	u, err := env.Systemd.Unit(ctx, unit)
 	if err != nil {
 		return err

@@ -36,24 +36,24 @@ func (s Sysctl) ID() resource.ID { return resource.ID{Kind: "sysctl", Name: s.Na
 
 // normalize returns a value in the form used for comparison. The kernel separates fields with tabs, and users with
 // spaces.
-func normal(value string) string { return strings.Join(strings.Fields(value), " ") }
+func normalize(value string) string { return strings.Join(strings.Fields(value), " ") }
 
 // atLeast reports whether is >= want. Values that are not single numbers must be equal.
-func enough(is, want string) bool {
-	a, errA := strconv.ParseUint(normal(is), 10, 64)
-	b, errB := strconv.ParseUint(normal(want), 10, 64)
+func atLeast(is, want string) bool {
+	a, errA := strconv.ParseUint(normalize(is), 10, 64)
+	b, errB := strconv.ParseUint(normalize(want), 10, 64)
 	if errA != nil || errB != nil {
-		return normal(is) == normal(want)
+		return normalize(is) == normalize(want)
 	}
 	return a >= b
 }
 
 // satisfiedBy reports whether value is acceptable.
-func (s Sysctl) holds(value string) bool {
+func (s Sysctl) satisfiedBy(value string) bool {
 	if s.AtLeast {
-		return enough(value, s.Value)
+		return atLeast(value, s.Value)
 	}
-	return normal(value) == normal(s.Value)
+	return normalize(value) == normalize(s.Value)
 }
 
 // Observe reads the value and, if it differs, whether it can be set.
@@ -65,30 +65,30 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", s.Name, err)
 	}
-	values := map[string]string{"value": normal(value)}
+	values := map[string]string{"value": normalize(value)}
 	o := resource.Observed{State: resource.Present, Values: values}
-	if s.holds(value) {
+	if s.satisfiedBy(value) {
 		return o, nil
 	}
-	moves, err := s.moves(env)
+	moves, err := s.sideEffects(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	for _, name := range moves {
 		if v, err := env.Kernel.Sysctl(name); err == nil { // the interface may have been removed in the meantime
-			values[moved+name] = normal(v)
+			values[sideEffectPrefix+name] = normalize(v)
 		}
 	}
 	settable, why := env.Kernel.SysctlSettable(s.Name)
 	if settable && s.Optional != "" {
-		if why, err = unsupported(env, s.ID(), normal(s.Value)); err != nil {
+		if why, err = unsupported(env, s.ID(), normalize(s.Value)); err != nil {
 			return resource.Observed{}, err
 		}
 		settable = why == ""
 	}
 	if !settable {
-		why = fmt.Sprintf("the value is %s and cannot be set to %s: %s", normal(value), normal(s.Value), why)
-		o = impossible(env, resource.Present, why, s.Optional, "make the parameter writable, or configure its current value")
+		why = fmt.Sprintf("the value is %s and cannot be set to %s: %s", normalize(value), normalize(s.Value), why)
+		o = observeUnsupported(env, resource.Present, why, s.Optional, "make the parameter writable, or configure its current value")
 		o.Values = values
 	}
 	return o, nil
@@ -96,12 +96,12 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 
 // sideEffectPrefix starts the keys that record the original values of other parameters, which the kernel changes along
 // with this one.
-const moved = "moved "
+const sideEffectPrefix = "moved "
 
 // sideEffects returns the parameters that the kernel changes along with this one. The forwarding setting is copied to
 // all interfaces, and enabling it disables accept_redirects (inet_forward_change in net/ipv4/devinet.c,
 // addrconf_forward_change in net/ipv6/addrconf.c).
-func (s Sysctl) moves(env *resource.Env) ([]string, error) {
+func (s Sysctl) sideEffects(env *resource.Env) ([]string, error) {
 	var names []string
 	family := "net.ipv4.conf."
 	switch s.Name {
@@ -137,7 +137,7 @@ func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
 		}
 		why += fmt.Sprintf(" (module %s is %s)", s.Module, state)
 	}
-	return impossible(env, resource.Absent, why, s.Optional, remedy), nil
+	return observeUnsupported(env, resource.Absent, why, s.Optional, remedy), nil
 }
 
 // Diff compares the values.
@@ -146,9 +146,9 @@ func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 	case o.Note != "": // optional, and cannot be set
 		return nil
 	case o.State == resource.Absent:
-		return []resource.Change{{What: "value", Old: "unset", New: normal(s.Value)}}
-	case !s.holds(o.Value("value")):
-		return []resource.Change{{What: "value", Old: o.Value("value"), New: normal(s.Value)}}
+		return []resource.Change{{What: "value", Old: "unset", New: normalize(s.Value)}}
+	case !s.satisfiedBy(o.Value("value")):
+		return []resource.Change{{What: "value", Old: o.Value("value"), New: normalize(s.Value)}}
 	}
 	return nil
 }
@@ -161,16 +161,16 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		switch {
 		case readErr != nil:
 			return fmt.Errorf("reading kernel parameter %s: %w", s.Name, readErr)
-		case s.holds(value):
+		case s.satisfiedBy(value):
 			return forgetUnsupported(env, s.ID())
 		}
-		err = resource.BlockedError{Reason: "it stays " + normal(value)}
+		err = resource.BlockedError{Reason: "it stays " + normalize(value)}
 	}
-	if _, refused := errors.AsType[resource.BlockedError](err); !refused && !cannot(err) {
+	if _, refused := errors.AsType[resource.BlockedError](err); !refused && !isUnsupported(err) {
 		return fmt.Errorf("setting kernel parameter %s to %s: %w", s.Name, s.Value, err)
 	}
 	if s.Optional != "" {
-		return markUnsupported(env, s.ID(), normal(s.Value), err)
+		return markUnsupported(env, s.ID(), normalize(s.Value), err)
 	}
 	return resource.BlockedError{Reason: fmt.Sprintf("cannot set kernel parameter %s to %s on this machine: %v", s.Name,
 		s.Value, err)}
@@ -186,16 +186,16 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 	if !ok {
 		return nil // the parameter disappears with its module
 	}
-	if value, err := env.Kernel.Sysctl(s.Name); err == nil && s.AtLeast && normal(value) != normal(s.Value) &&
-		enough(value, s.Value) {
+	if value, err := env.Kernel.Sysctl(s.Name); err == nil && s.AtLeast && normalize(value) != normalize(s.Value) &&
+		atLeast(value, s.Value) {
 		return nil
 	}
-	if err := putBackSysctl(env, s.Name, was); err != nil {
+	if err := restoreSysctl(env, s.Name, was); err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(previous.Values)) {
-		if name, ok := strings.CutPrefix(key, moved); ok {
-			if err := putBackSysctl(env, name, previous.Values[key]); err != nil {
+		if name, ok := strings.CutPrefix(key, sideEffectPrefix); ok {
+			if err := restoreSysctl(env, name, previous.Values[key]); err != nil {
 				return err
 			}
 		}
@@ -204,9 +204,9 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 }
 
 // restoreSysctl restores a parameter's original value, if the parameter still exists.
-func putBackSysctl(env *resource.Env, name, was string) error {
+func restoreSysctl(env *resource.Env, name, was string) error {
 	value, err := env.Kernel.Sysctl(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && normal(value) == normal(was) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && normalize(value) == normalize(was) {
 		return nil
 	}
 	if err == nil {

@@ -79,7 +79,7 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		if err != nil {
 			return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", p.Name, err)
 		}
-		if normal(is) != normal(p.Value) && enough(is, p.Value) {
+		if normalize(is) != normalize(p.Value) && atLeast(is, p.Value) {
 			more = append(more, p.Name)
 		}
 	}

@@ -29,7 +29,7 @@ func markUnsupported(env *resource.Env, id resource.ID, value string, why error)
 
 // unsupported returns the recorded reason why a setting cannot be set to a value, or "" if there is none.
 func unsupported(env *resource.Env, id resource.ID, value string) (why string, err error) {
-	b, err := resource.ReadIfThere(env, unsupportedPath(id))
+	b, err := resource.ReadIfExists(env, unsupportedPath(id))
 	if err != nil || b == nil {
 		return "", err
 	}
@@ -53,14 +53,14 @@ func forgetUnsupported(env *resource.Env, id resource.ID) error {
 
 // isUnsupported reports whether err means that the machine does not allow a setting, as opposed to an unexpected
 // failure.
-func cannot(err error) bool {
+func isUnsupported(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EROFS) ||
 		errors.Is(err, syscall.EINVAL)
 }
 
 // observeUnsupported returns the observation for a setting that cannot be applied: a note if the setting is optional,
 // and otherwise a blocked resource.
-func impossible(env *resource.Env, state resource.State, why, optional, remedy string) resource.Observed {
+func observeUnsupported(env *resource.Env, state resource.State, why, optional, remedy string) resource.Observed {
 	if optional != "" {
 		return resource.Observed{State: state, Note: why + "; " + optional}
 	}

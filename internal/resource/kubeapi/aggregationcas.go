@@ -39,7 +39,7 @@ func (a AggregationCAs) ID() resource.ID { return resource.ID{Kind: "aggregation
 // Observe records whether the bundle contains all "current" CAs, and whether it contains a "retired" CA (yes or no).
 func (a AggregationCAs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := a.read(ctx, env)
-	if a.unmade(err) || kube.IsNotFound(err) {
+	if a.notCreatedYet(err) || kube.IsNotFound(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -58,7 +58,7 @@ func (a AggregationCAs) read(ctx context.Context, env *resource.Env) (*kube.Clie
 		return nil, nil, err
 	}
 	live, err := c.Get(ctx, aggregationRef())
-	return c, live, passing(err)
+	return c, live, markTransient(err)
 }
 
 // Diff lists the CAs to add and to remove.
@@ -75,9 +75,9 @@ func (a AggregationCAs) Diff(o resource.Observed) []resource.Change {
 
 // Apply waits for the current CAs before it removes the retired ones, so that the bundle is never empty.
 func (a AggregationCAs) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := resource.Patiently(ctx, env, time.Second, aggregationTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, time.Second, aggregationTime, func(ctx context.Context) (string, error) {
 		why, err := a.prune(ctx, env)
-		if err != nil && kube.MayPass(err) {
+		if err != nil && kube.IsTransient(err) {
 			return err.Error(), nil
 		}
 		return why, err

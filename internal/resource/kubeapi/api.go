@@ -34,14 +34,14 @@ func (a API) open(ctx context.Context, env *resource.Env) (*kube.Client, error) 
 	}
 	c, err := env.Kube.Open(ctx, b, a.Servers)
 	if err != nil {
-		return nil, passing(err)
+		return nil, markTransient(err)
 	}
 	return c, nil
 }
 
 // notCreatedYet reports whether err means that the cluster has not been created yet and therefore has no objects. It is
 // always false once the API has been ready.
-func (a API) unmade(err error) bool {
+func (a API) notCreatedYet(err error) bool {
 	if !a.New || err == nil {
 		return false
 	}
@@ -50,8 +50,8 @@ func (a API) unmade(err error) bool {
 }
 
 // markTransient wraps err in a TransientError if it may resolve by itself.
-func passing(err error) error {
-	if err != nil && kube.MayPass(err) {
+func markTransient(err error) error {
+	if err != nil && kube.IsTransient(err) {
 		return resource.TransientError{Err: err}
 	}
 	return err

@@ -82,7 +82,7 @@ func tokenRef(id string) kube.Ref {
 // counts as absent if no client can provide it.
 func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := b.API.open(ctx, env)
-	if b.API.unmade(err) || err == nil && env.Secret == nil {
+	if b.API.notCreatedYet(err) || err == nil && env.Secret == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -97,17 +97,17 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
-		return resource.Observed{}, passing(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
+		return resource.Observed{}, markTransient(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
 	}
-	until, err := time.Parse(time.RFC3339, dataOf(live, "expiration"))
-	if err != nil || dataOf(live, "token-secret") != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
+	until, err := time.Parse(time.RFC3339, secretValue(live, "expiration"))
+	if err != nil || secretValue(live, "token-secret") != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
 }
 
 // secretValue returns the decoded value of a key in a Secret.
-func dataOf(secret *unstructured.Unstructured, key string) string {
+func secretValue(secret *unstructured.Unstructured, key string) string {
 	s, _, _ := unstructured.NestedString(secret.Object, "data", key)
 	b, _ := base64.StdEncoding.DecodeString(s) // invalid base64 simply fails the caller's comparison
 	return string(b)
@@ -168,5 +168,5 @@ func tokenFailed(err error) error {
 		return errors.New(
 			"the API server rejected the bootstrap token for kubelets; its response is not shown because it may contain the secret")
 	}
-	return passing(fmt.Errorf("creating the bootstrap token for kubelets: %w", err))
+	return markTransient(fmt.Errorf("creating the bootstrap token for kubelets: %w", err))
 }

@@ -29,8 +29,8 @@ func TestBootstrapToken(t *testing.T) {
 		return []byte("abcdef.0123456789abcdef"), nil
 	}
 	o, err := b.Observe(t.Context(), env)
-	if err != nil || resourcetest.InWords(b.Diff(o)) != "present: absent → present (for an hour)" {
-		t.Fatalf("%v, %v: %s", o, err, resourcetest.InWords(b.Diff(o)))
+	if err != nil || resourcetest.FormatChanges(b.Diff(o)) != "present: absent → present (for an hour)" {
+		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(b.Diff(o)))
 	}
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ type budget struct {
 func (b budget) id() string { return b.namespace + "/" + b.name }
 
 // describe returns the budget's status: "needs 2 healthy Pods and has 2".
-func (b budget) says() string {
+func (b budget) describe() string {
 	if b.failed != "" {
 		return "cannot be evaluated: " + b.failed
 	}
@@ -39,16 +39,16 @@ func (b budget) says() string {
 func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
 	list, err := c.List(ctx, kube.Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"}, "")
 	if err != nil {
-		return nil, passing(fmt.Errorf("reading PodDisruptionBudgets: %w", err))
+		return nil, markTransient(fmt.Errorf("reading PodDisruptionBudgets: %w", err))
 	}
 	var budgets []budget
 	for _, u := range list {
-		budgets = append(budgets, budgetOf(&u))
+		budgets = append(budgets, parseBudget(&u))
 	}
 	return budgets, nil
 }
 
-func budgetOf(u *unstructured.Unstructured) budget {
+func parseBudget(u *unstructured.Unstructured) budget {
 	b := budget{namespace: u.GetNamespace(), name: u.GetName(), pods: labels.Nothing()}
 	// A missing selector matches no Pods. An empty selector matches all Pods in the namespace.
 	if m, there, _ := unstructured.NestedMap(u.Object, "spec", "selector"); there {
@@ -73,23 +73,23 @@ func budgetOf(u *unstructured.Unstructured) budget {
 // blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
 // disruption, or all of them if it has several. The rules are those of Create in
 // pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
-func keeping(pod *unstructured.Unstructured, budgets []budget) []budget {
-	if phase := phaseOf(pod); phase == "Pending" || ended(pod) || pod.GetDeletionTimestamp() != nil {
+func blockingBudgets(pod *unstructured.Unstructured, budgets []budget) []budget {
+	if phase := phaseOf(pod); phase == "Pending" || isTerminated(pod) || pod.GetDeletionTimestamp() != nil {
 		return nil
 	}
-	var of []budget
+	var matching []budget
 	for _, b := range budgets {
 		if b.namespace == pod.GetNamespace() && b.pods.Matches(labels.Set(pod.GetLabels())) {
-			of = append(of, b)
+			matching = append(matching, b)
 		}
 	}
-	if len(of) != 1 {
-		return of
+	if len(matching) != 1 {
+		return matching
 	}
-	b := of[0]
+	b := matching[0]
 	ready, _, _ := condition(pod, "Ready")
 	if b.allowed > 0 || ready != "True" && (b.unready || b.healthy >= b.needed && b.needed > 0) {
 		return nil
 	}
-	return of
+	return matching
 }

@@ -61,7 +61,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	var used map[string]int64
-	if len(nodes) > capacity.Most {
+	if len(nodes) > capacity.MaxSample {
 		used = usedCPU(ctx, c)
 	}
 	var workers []capacity.Worker
@@ -83,7 +83,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
 	byName := map[string]*corev1.Node{}
 	err := eachTyped(ctx, c, nodeRef(""), "spec.unschedulable!=true", func(n *corev1.Node) {
-		if capacity.Takes(n) {
+		if capacity.Schedulable(n) {
 			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
 			byName[n.Name] = n
 		}

@@ -31,7 +31,7 @@ func TestCapacityReport(t *testing.T) {
 		}
 		return found.(kubeapi.Capacity)
 	}
-	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 || c.Examined != capacity.Most {
+	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 || c.Examined != capacity.MaxSample {
 		t.Errorf("got %+v", c)
 	}
 	requests := a.Requests()
@@ -40,7 +40,7 @@ func TestCapacityReport(t *testing.T) {
 			t.Errorf("unfiltered or unpaged request: %s", r)
 		}
 	}
-	if len(requests) > capacity.Most+5 {
+	if len(requests) > capacity.MaxSample+5 {
 		t.Errorf("too many requests: %d", len(requests))
 	}
 	a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: web}, spec: {

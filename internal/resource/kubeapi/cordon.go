@@ -26,7 +26,7 @@ func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.No
 // Observe records whether the node is "cordoned" and whether it is "leaving" (yes or no). A missing node is Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, node, err := o.API.node(ctx, env, o.Node)
-	if o.API.unmade(err) || err == nil && node == nil {
+	if o.API.notCreatedYet(err) || err == nil && node == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {

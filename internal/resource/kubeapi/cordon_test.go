@@ -44,7 +44,7 @@ func TestCordon(t *testing.T) {
 			}
 			r := kubeapi.Cordon{API: api, Node: "m1", Cordoned: c.cordoned}
 			o, err := r.Observe(t.Context(), env)
-			if got := resourcetest.InWords(r.Diff(o)); err != nil || got != c.words {
+			if got := resourcetest.FormatChanges(r.Diff(o)); err != nil || got != c.words {
 				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
 			if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
@@ -71,7 +71,7 @@ func TestNodeThatStays(t *testing.T) {
 			a.Put(c.node)
 			n := kubeapi.Node{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
-			if got := resourcetest.InWords(n.Diff(o)); err != nil || got != c.words {
+			if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != c.words {
 				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
 			n.Labels = map[string]string{"a": "b"} // gives Apply something to change
@@ -97,7 +97,7 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 	a.Put(of(toLeave, "v1.36.8"))
 	n := kubeapi.Node{API: api, Name: "m1", Kubelet: "v1.37"}
 	o, err := n.Observe(t.Context(), env)
-	if got, want := resourcetest.InWords(n.Diff(o)),
+	if got, want := resourcetest.FormatChanges(n.Diff(o)),
 		"kubelet: v1.36.8 → v1.37\ncordoned: yes → no (it was to leave, and stays)"; err != nil || got != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}

@@ -129,7 +129,7 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		if oidc || !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
 			continue
 		}
-		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) && !u.own() {
+		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) && !u.isInternal() {
 			add(u)
 		}
 	}
@@ -170,7 +170,7 @@ func systemUser(name string) bool {
 }
 
 // isInternal reports whether the client is Kubewright or a controller in kube-controller-manager.
-func (u CredentialUse) own() bool {
+func (u CredentialUse) isInternal() bool {
 	return u.Program == kube.FieldManager || u.Program == "kube-controller-manager" && u.Pod == "" &&
 		strings.HasPrefix(u.User, "system:serviceaccount:kube-system:")
 }

@@ -32,11 +32,11 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 	defer cancel()
 	c, err := p.API.asKubelet(limited, env, p.Node)
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	pods, err := c.ListOn(limited, p.Node)
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	for _, item := range pods {
 		var pod corev1.Pod

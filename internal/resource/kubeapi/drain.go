@@ -43,8 +43,8 @@ func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DrainTime) }
 // podsToEvict returns the Pods that must leave the node. A node that returns to service keeps critical Pods that
 // tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
 // the approver on a single control plane node.
-func (d Drain) leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
-	return slices.DeleteFunc(leaving(pods), func(pod *unstructured.Unstructured) bool {
+func (d Drain) podsToEvict(pods []unstructured.Unstructured) []*unstructured.Unstructured {
+	return slices.DeleteFunc(evictablePods(pods), func(pod *unstructured.Unstructured) bool {
 		class, _, _ := unstructured.NestedString(pod.Object, "spec", "priorityClassName")
 		return d.Returns && strings.HasPrefix(class, "system-") && ignoresCordons(pod)
 	})
@@ -52,9 +52,9 @@ func (d Drain) leaving(pods []unstructured.Unstructured) []*unstructured.Unstruc
 
 // Properties of a Pod that must be evicted.
 const (
-	podAlone    = "no controller"   // the Pod will not be re-created
-	podEmptyDir = "emptyDir"        // the Pod stores data on the node
-	podBudgets  = "several budgets" // the Pod cannot be evicted
+	podUnmanaged = "no controller"   // the Pod will not be re-created
+	podEmptyDir  = "emptyDir"        // the Pod stores data on the node
+	podBudgets   = "several budgets" // the Pod cannot be evicted
 )
 
 // Observe records these values:
@@ -66,18 +66,18 @@ const (
 // A missing or dead node is Absent.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, node, err := d.API.node(ctx, env, d.Node)
-	if d.API.unmade(err) || err == nil && node == nil {
+	if d.API.notCreatedYet(err) || err == nil && node == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if d.Dead && silence(node) != "" {
+	if d.Dead && unresponsiveReason(node) != "" {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	pods, err := c.ListOn(ctx, d.Node)
 	if err != nil {
-		return resource.Observed{}, passing(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
+		return resource.Observed{}, markTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 	}
 	budgets, err := allBudgets(ctx, c)
 	if err != nil {
@@ -85,21 +85,21 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"cordoned": resource.YesNo(isCordoned(node))}}
-	if why := silence(node); why != "" {
+	if why := unresponsiveReason(node); why != "" {
 		o.Values["silent"] = why
 	}
-	for _, pod := range d.leaving(pods) {
+	for _, pod := range d.podsToEvict(pods) {
 		var known []string
 		if metav1.GetControllerOfNoCopy(pod) == nil {
-			known = append(known, podAlone)
+			known = append(known, podUnmanaged)
 		}
 		if hasEmptyDir(pod) {
 			known = append(known, podEmptyDir)
 		}
-		switch kept := keeping(pod, budgets); len(kept) {
+		switch kept := blockingBudgets(pod, budgets); len(kept) {
 		case 0:
 		case 1:
-			o.Values["budget "+kept[0].id()] = kept[0].says()
+			o.Values["budget "+kept[0].id()] = kept[0].describe()
 		default:
 			known = append(known, podBudgets)
 		}
@@ -123,8 +123,8 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		if !ok {
 			continue
 		}
-		known := listed(o.Value(name))
-		if slices.Contains(known, podAlone) {
+		known := splitList(o.Value(name))
+		if slices.Contains(known, podUnmanaged) {
 			alone = append(alone, pod)
 		} else {
 			move = append(move, pod)
@@ -175,22 +175,22 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 	if d.Returns {
-		if err := d.controlled(ctx, env); err != nil {
+		if err := d.waitForCordonTaint(ctx, env); err != nil {
 			return err
 		}
 	}
-	return (&emptying{Drain: d}).wait(ctx, env)
+	return (&evictor{Drain: d}).wait(ctx, env)
 }
 
 // waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may
 // not be the leader yet: there is no leader for 15 s after the leader restarts, and evicted Pods would remain endpoints
 // of their Services.
-func (d Drain) controlled(ctx context.Context, env *resource.Env) error {
+func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error {
 	limit := min(d.timeout(), registerTime)
-	why, err := resource.Patiently(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
 		_, node, err := d.API.node(ctx, env, d.Node)
 		if err != nil || node == nil || slices.ContainsFunc(taintItems(node),
-			func(t any) bool { return taintOf(t).Key == corev1.TaintNodeUnschedulable }) {
+			func(t any) bool { return parseTaint(t).Key == corev1.TaintNodeUnschedulable }) {
 			return "", err
 		}
 		return "waiting for a controller manager to notice the cordon", nil

@@ -31,7 +31,7 @@ func podRef(name string) kube.Ref {
 
 // testPod returns a Pod on m1 with a controller of the given kind, or none. The other arguments are appended to its
 // metadata and spec.
-func podOf(name, controller, metadata, spec string) string {
+func testPod(name, controller, metadata, spec string) string {
 	owner := ""
 	if controller != "" {
 		owner = ", ownerReferences: [{controller: true, apiVersion: apps/v1, kind: " + controller +
@@ -45,7 +45,7 @@ func podOf(name, controller, metadata, spec string) string {
 func TestDrainInWords(t *testing.T) {
 	var many []string
 	for _, name := range []string{"g", "f", "e", "d", "c", "b", "a"} {
-		many = append(many, podOf(name, "ReplicaSet", "", ""))
+		many = append(many, testPod(name, "ReplicaSet", "", ""))
 	}
 	cordoned := strings.Replace(readyNode, "status:", "spec: {unschedulable: true}, status:", 1)
 	for _, c := range []struct {
@@ -57,64 +57,64 @@ func TestDrainInWords(t *testing.T) {
 		{"an empty node", readyNode, nil, "cordoned: no → yes"},
 		{"an empty node that is cordoned", cordoned, nil, ""},
 		{"Pods that stay", cordoned, []string{
-			podOf("a", "DaemonSet", "", ""), podOf("b", "Node", ", annotations: {kubernetes.io/config.mirror: x}", ""),
-			strings.Replace(podOf("c", "Job", "", ""), "Running", "Succeeded", 1),
-			strings.Replace(podOf("d", "", "", ""), "m1", "m2", 1),
+			testPod("a", "DaemonSet", "", ""), testPod("b", "Node", ", annotations: {kubernetes.io/config.mirror: x}", ""),
+			strings.Replace(testPod("c", "Job", "", ""), "Running", "Succeeded", 1),
+			strings.Replace(testPod("d", "", "", ""), "m1", "m2", 1),
 		}, ""},
-		{"Pods", cordoned, []string{podOf("b", "ReplicaSet", "", ""), podOf("a", "StatefulSet", "", "")},
+		{"Pods", cordoned, []string{testPod("b", "ReplicaSet", "", ""), testPod("a", "StatefulSet", "", "")},
 			"Pods: 2 (default/a, default/b) → moved to other nodes"},
 		{"many Pods", cordoned, many,
 			"Pods: 7 (default/a, default/b, default/c, default/d, default/e and 2 more) → moved to other nodes"},
-		{"a Pod without a controller", cordoned, []string{podOf("job-x", "", "", ", volumes: [{emptyDir: {}}]")},
+		{"a Pod without a controller", cordoned, []string{testPod("job-x", "", "", ", volumes: [{emptyDir: {}}]")},
 			"Pod default/job-x: present → lost: it has no controller"},
-		{"data", cordoned, []string{podOf("a", "ReplicaSet", "",
+		{"data", cordoned, []string{testPod("a", "ReplicaSet", "",
 			", volumes: [{name: x, secret: {}}, {name: y, emptyDir: {}}]")},
 			"Pods: 1 (default/a) → moved to other nodes\ndata in emptyDir volumes: of default/a → lost"},
-		{"a budget that blocks", readyNode, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget},
+		{"a budget that blocks", readyNode, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget},
 			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
 				"for, 10m0s at most"},
-		{"a budget that fails to sync", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
+		{"a budget that fails to sync", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""),
 			strings.Replace(webBudget, "status: {",
 				`status: {conditions: [{type: DisruptionAllowed, status: "False", reason: SyncFailed, message: found no controller}], `, 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it cannot be kept account of: found no " +
 				"controller → waited for, 10m0s at most"},
-		{"budgets that do not block", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
-			podOf("b", "ReplicaSet", ", labels: {app: x}", ""),
+		{"budgets that do not block", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""),
+			testPod("b", "ReplicaSet", ", labels: {app: x}", ""),
 			strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1), strings.NewReplacer("default", "other",
 				"{matchLabels: {app: web}}", "{}").Replace(webBudget),
 			strings.NewReplacer("name: web", "name: none", "selector: {matchLabels: {app: web}}",
 				"").Replace(webBudget)},
 			"Pods: 2 (default/a, default/b) → moved to other nodes"},
-		{"a budget for all Pods in a namespace", cordoned, []string{podOf("a", "ReplicaSet", "", ""),
+		{"a budget for all Pods in a namespace", cordoned, []string{testPod("a", "ReplicaSet", "", ""),
 			strings.Replace(webBudget, "{matchLabels: {app: web}}", "{}", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
 				"for, 10m0s at most"},
 		{"an unready Pod that the budget does not need", cordoned,
-			[]string{strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
+			[]string{strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 				webBudget}, "Pods: 1 (default/a) → moved to other nodes"},
 		{"an unready Pod that the budget needs", cordoned, []string{
-			strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
+			strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 			strings.Replace(webBudget, "currentHealthy: 2", "currentHealthy: 1", 1),
 		},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 1 → waited " +
 				"for, 10m0s at most"},
 		{"an unready Pod with AlwaysAllow", cordoned, []string{
-			strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
+			strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 			strings.NewReplacer("currentHealthy: 2", "currentHealthy: 1", "spec: {",
 				"spec: {unhealthyPodEvictionPolicy: AlwaysAllow, ").Replace(webBudget),
 		}, "Pods: 1 (default/a) → moved to other nodes"},
 		{"a pending Pod", cordoned,
-			[]string{strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), "Running", "Pending", 1),
+			[]string{strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), "Running", "Pending", 1),
 				webBudget}, "Pods: 1 (default/a) → moved to other nodes"},
-		{"a Pod with two budgets", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget,
+		{"a Pod with two budgets", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget,
 			strings.Replace(webBudget, "name: web", "name: more", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"Pod default/a: has several PodDisruptionBudgets → cannot be evicted before it has one"},
-		{"an unreachable kubelet", unreachableNode, []string{podOf("a", "StatefulSet", "", "")},
+		{"an unreachable kubelet", unreachableNode, []string{testPod("a", "StatefulSet", "", "")},
 			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes (but nobody will say that they have " +
 				"ended, as its kubelet does not answer: NodeStatusUnknown: it stopped)"},
 	} {
@@ -127,7 +127,7 @@ func TestDrainInWords(t *testing.T) {
 			}
 			d := kubeapi.Drain{API: api, Node: "m1"}
 			o, err := d.Observe(t.Context(), env)
-			if got := resourcetest.InWords(d.Diff(o)); err != nil || got != c.words {
+			if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || got != c.words {
 				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
 			for _, change := range d.Diff(o) {
@@ -143,14 +143,14 @@ func TestDrain(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
 	stays := []string{"d", "mirror", "done", "elsewhere"}
-	a.Put(podOf("d", "DaemonSet", "", ""))
-	a.Put(podOf("mirror", "Node", ", annotations: {kubernetes.io/config.mirror: x}", ""))
-	a.Put(strings.Replace(podOf("done", "Job", "", ""), "Running", "Failed", 1))
-	a.Put(strings.Replace(podOf("elsewhere", "", "", ""), "m1", "m2", 1))
+	a.Put(testPod("d", "DaemonSet", "", ""))
+	a.Put(testPod("mirror", "Node", ", annotations: {kubernetes.io/config.mirror: x}", ""))
+	a.Put(strings.Replace(testPod("done", "Job", "", ""), "Running", "Failed", 1))
+	a.Put(strings.Replace(testPod("elsewhere", "", "", ""), "m1", "m2", 1))
 	for _, name := range []string{"a", "b", "c"} {
-		a.Put(podOf(name, "ReplicaSet", ", labels: {app: web}", ""))
+		a.Put(testPod(name, "ReplicaSet", ", labels: {app: web}", ""))
 	}
-	a.Put(podOf("alone", "", "", ""))
+	a.Put(testPod("alone", "", "", ""))
 	a.Put(strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1))
 	// The first patch conflicts with a controller. The budget allows the next eviction once a replacement Pod exists.
 	faster := true
@@ -194,7 +194,7 @@ func TestDrain(t *testing.T) {
 func TestDrainOfACordonedNode(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(strings.Replace(readyNode, "status:", "spec: {unschedulable: true}, status:", 1))
-	a.Put(podOf("a", "ReplicaSet", "", ""))
+	a.Put(testPod("a", "ReplicaSet", "", ""))
 	d := kubeapi.Drain{API: api, Node: "m1"}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -215,15 +215,15 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		lines      []string
 	}{
 		{"why", readyNode, []string{
-			podOf("budget-1", "ReplicaSet", ", labels: {app: web}", ""), podOf("budget-2", "ReplicaSet",
+			testPod("budget-1", "ReplicaSet", ", labels: {app: web}", ""), testPod("budget-2", "ReplicaSet",
 				", labels: {app: web}", ""), webBudget,
-			podOf("budgets", "ReplicaSet", ", labels: {app: x}", ""), strings.NewReplacer("name: web", "name: x",
+			testPod("budgets", "ReplicaSet", ", labels: {app: x}", ""), strings.NewReplacer("name: web", "name: x",
 				"app: web", "app: x").Replace(webBudget), strings.NewReplacer("name: web", "name: z", "app: web",
 				"app: x").Replace(webBudget),
-			podOf("finalizer", "ReplicaSet", ", finalizers: [a.b/c]", ""), podOf("grace", "ReplicaSet", "",
+			testPod("finalizer", "ReplicaSet", ", finalizers: [a.b/c]", ""), testPod("grace", "ReplicaSet", "",
 				", terminationGracePeriodSeconds: 3600"),
-			podOf("late", "ReplicaSet", `, deletionTimestamp: "2026-01-02T03:04:05Z", deletionGracePeriodSeconds: 30`,
-				""), podOf("webhook", "ReplicaSet", "", ""),
+			testPod("late", "ReplicaSet", `, deletionTimestamp: "2026-01-02T03:04:05Z", deletionGracePeriodSeconds: 30`,
+				""), testPod("webhook", "ReplicaSet", "", ""),
 		}, []string{
 			"after 3s 7 Pods are still on m1:",
 			"default/budget-1: the PodDisruptionBudget default/web needs 2 healthy Pods and has 2",
@@ -242,7 +242,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			`"journalctl -u kubelet" on the node says why a Pod does not end.`,
 		}},
 		{"unreachable", unreachableNode,
-			[]string{podOf("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30")}, []string{
+			[]string{testPod("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30")}, []string{
 				"after 3s 1 Pod is still on m1:",
 				"default/a: is deleted, but its kubelet does not say that it has ended: NodeStatusUnknown: it stopped",
 				"What is deleted on an unreachable machine goes when the machine answers again, or when its node is " +
@@ -272,11 +272,11 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		t.Parallel()
 		a, env, api := withAPI(t)
 		a.Put(readyNode)
-		a.Put(podOf("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30"))
+		a.Put(testPod("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30"))
 		env.Progress = func(string) {
 			if a.Object(podRef("a")) != nil {
 				a.Remove(podRef("a"))
-				a.Put(podOf("b", "ReplicaSet", "",
+				a.Put(testPod("b", "ReplicaSet", "",
 					", terminationGracePeriodSeconds: 30, tolerations: [{operator: Exists}]"))
 			}
 		}
@@ -311,7 +311,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
-	a.Put(podOf("a", "ReplicaSet", "", ""))
+	a.Put(testPod("a", "ReplicaSet", "", ""))
 	var said []string
 	env.Progress = func(m string) {
 		said = append(said, m)
@@ -337,7 +337,7 @@ func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 func TestDrainThatIsInterrupted(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
-	a.Put(podOf("web-1", "ReplicaSet", ", labels: {app: web}", ""))
+	a.Put(testPod("web-1", "ReplicaSet", ", labels: {app: web}", ""))
 	a.Put(webBudget)
 	interrupted := make(chan struct{})
 	env.Interrupted = interrupted
@@ -353,7 +353,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 func TestDrainWaitsForAControllerManager(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
-	a.Put(podOf("a", "ReplicaSet", "", ""))
+	a.Put(testPod("a", "ReplicaSet", "", ""))
 	d := kubeapi.Drain{API: api, Node: "m1", Returns: true, Timeout: 50 * time.Millisecond}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err == nil ||
 		!strings.Contains(err.Error(), "no controller manager") || a.Object(podRef("a")) == nil {

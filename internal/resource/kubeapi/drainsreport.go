@@ -38,19 +38,19 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	for _, b := range budgets {
 		if b.failed != "" || b.allowed == 0 && b.healthy > 0 {
 			found = append(found, fmt.Sprintf("PodDisruptionBudget %s allows no evictions, which blocks drains: it %s",
-				b.id(), b.says()))
+				b.id(), b.describe()))
 		}
 	}
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
 		list, err := c.List(ctx, kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")
 		if err != nil {
-			return nil, passing(fmt.Errorf("reading webhooks: %w", err))
+			return nil, markTransient(fmt.Errorf("reading webhooks: %w", err))
 		}
 		for _, u := range list {
 			hooks, _, _ := unstructured.NestedSlice(u.Object, "webhooks")
 			for _, item := range hooks {
 				hook, _ := item.(map[string]any)
-				why, err := hinders(ctx, c, hook)
+				why, err := webhookRisk(ctx, c, hook)
 				if err != nil {
 					return nil, err
 				}
@@ -68,7 +68,7 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	var alone, emptyDir []string
 	err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod"}, func(pod *unstructured.Unstructured) {
 		switch {
-		case staysOn(pod):
+		case staysOnNode(pod):
 		case metav1.GetControllerOfNoCopy(pod) == nil:
 			alone = append(alone, podID(pod))
 		case hasEmptyDir(pod):
@@ -76,7 +76,7 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 		}
 	})
 	if err != nil {
-		return nil, passing(fmt.Errorf("reading Pods: %w", err))
+		return nil, markTransient(fmt.Errorf("reading Pods: %w", err))
 	}
 	found := []string{}
 	if len(alone) > 0 {
@@ -90,16 +90,16 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 
 // webhookRisk explains how an admission webhook could prevent evicted Pods from being replaced: it must admit new Pods,
 // but is unavailable while its only Pod is evicted. The result is empty for most webhooks.
-func hinders(ctx context.Context, c *kube.Client, hook map[string]any) (string, error) {
+func webhookRisk(ctx context.Context, c *kube.Client, hook map[string]any) (string, error) {
 	namespace, _, _ := unstructured.NestedString(hook, "clientConfig", "service", "namespace")
 	name, there, _ := unstructured.NestedString(hook, "clientConfig", "service", "name")
-	if !there || hook["failurePolicy"] == "Ignore" || !ofPods(hook) {
+	if !there || hook["failurePolicy"] == "Ignore" || !interceptsPodCreation(hook) {
 		return "", nil
 	}
 	parts, err := c.List(ctx, kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: namespace},
 		"kubernetes.io/service-name="+name)
 	if err != nil {
-		return "", passing(fmt.Errorf("listing the endpoints of Service %s/%s: %w", namespace, name, err))
+		return "", markTransient(fmt.Errorf("listing the endpoints of Service %s/%s: %w", namespace, name, err))
 	}
 	ready := map[string]bool{}
 	for _, s := range parts {
@@ -124,7 +124,7 @@ func hinders(ctx context.Context, c *kube.Client, hook map[string]any) (string, 
 }
 
 // interceptsPodCreation reports whether a webhook is called for new Pods.
-func ofPods(hook map[string]any) bool {
+func interceptsPodCreation(hook map[string]any) bool {
 	rules, _, _ := unstructured.NestedSlice(hook, "rules")
 	return slices.ContainsFunc(rules, func(item any) bool {
 		rule, _ := item.(map[string]any)

@@ -18,8 +18,8 @@ import (
 const (
 	// drainPollInterval is the time between checks for remaining Pods. evictRetryInterval is the time between attempts
 	// to evict a Pod, as in kubectl (EvictErrorRetryDelay in k8s.io/kubectl/pkg/cmd/drain).
-	drainLook  = time.Second
-	evictAgain = 5 * time.Second
+	drainPollInterval  = time.Second
+	evictRetryInterval = 5 * time.Second
 	// evictAtOnce is the number of concurrent evictions. Each takes a few milliseconds, or as long as a webhook needs.
 	evictAtOnce = 4
 	// maxLeft is the number of remaining Pods listed when a drain times out.
@@ -27,68 +27,68 @@ const (
 )
 
 // evictor holds the state of a drain in progress.
-type emptying struct {
+type evictor struct {
 	Drain
-	asked map[types.UID]asked
+	attempts map[types.UID]evictionAttempt
 	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
-	first map[types.UID]bool
-	left  []leftPod
+	initial   map[types.UID]bool
+	remaining []remainingPod
 	// pollErr is the error of the last attempt to list the remaining Pods.
-	unseen error
+	pollErr error
 }
 
 // evictionAttempt is the time and result of the last attempt to evict a Pod.
-type asked struct {
+type evictionAttempt struct {
 	at      time.Time
 	refused error
 }
 
 // remainingPod is a Pod that is still on the node.
-type leftPod struct{ name, why, remedy string }
+type remainingPod struct{ name, why, remedy string }
 
 // wait evicts Pods until none remains that must leave the node.
-func (e *emptying) wait(ctx context.Context, env *resource.Env) error {
-	why, err := resource.Patiently(ctx, env, drainLook, e.timeout(), func(ctx context.Context) (string, error) {
-		err := e.look(ctx, env)
+func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
+	why, err := resource.Poll(ctx, env, drainPollInterval, e.timeout(), func(ctx context.Context) (string, error) {
+		err := e.poll(ctx, env)
 		switch {
-		case err == nil && len(e.left) == 0:
+		case err == nil && len(e.remaining) == 0:
 			return "", nil
 		case err == nil:
-			e.unseen = nil
-		case ctx.Err() == nil || e.left == nil && e.unseen == nil: // API servers may restart during a drain
-			e.unseen = err
+			e.pollErr = nil
+		case ctx.Err() == nil || e.remaining == nil && e.pollErr == nil: // API servers may restart during a drain
+			e.pollErr = err
 		}
 		return e.String(), nil
 	})
 	if err == nil && why != "" {
-		return e.late()
+		return e.timeoutError()
 	}
 	return err
 }
 
 // poll lists the Pods that remain on the node and evicts those that are due.
-func (e *emptying) look(ctx context.Context, env *resource.Env) error {
+func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	c, err := e.API.open(ctx, env)
 	if err != nil {
 		return err
 	}
 	node, err := c.Get(ctx, nodeRef(e.Node))
 	if kube.IsNotFound(err) {
-		e.left = nil
+		e.remaining = nil
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("reading node %s: %w", e.Node, err)
 	}
-	if e.Dead && silence(node) != "" {
-		e.left = nil
+	if e.Dead && unresponsiveReason(node) != "" {
+		e.remaining = nil
 		return nil
 	}
 	pods, budgets, err := e.pods(ctx, c)
 	if err != nil {
 		return err
 	}
-	if e.ask(ctx, c, pods, budgets) {
+	if e.evictDue(ctx, c, pods, budgets) {
 		if ctx.Err() != nil {
 			return ctx.Err() // canceled evictions must not be reported as refused
 		}
@@ -97,35 +97,35 @@ func (e *emptying) look(ctx context.Context, env *resource.Env) error {
 			return err
 		}
 	}
-	unreachable := silence(node)
-	e.left = nil
+	unreachable := unresponsiveReason(node)
+	e.remaining = nil
 	for _, pod := range pods {
-		l := leftPod{name: podID(pod)}
+		l := remainingPod{name: podID(pod)}
 		if pod.GetDeletionTimestamp() != nil {
-			l.why, l.remedy = ending(pod, unreachable, env.Kernel.Now())
-		} else if last, before := e.asked[pod.GetUID()]; before {
-			l.why, l.remedy = refusal(last.refused, keeping(pod, budgets))
+			l.why, l.remedy = explainTerminating(pod, unreachable, env.Kernel.Now())
+		} else if last, before := e.attempts[pod.GetUID()]; before {
+			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
 		} else {
 			l.why = "was just scheduled"
 		}
-		if !e.first[pod.GetUID()] && ignoresCordons(pod) {
+		if !e.initial[pod.GetUID()] && ignoresCordons(pod) {
 			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
 			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
 				"that toleration, or scale the workload down during the drain"
 		}
-		e.left = append(e.left, l)
+		e.remaining = append(e.remaining, l)
 	}
 	return nil
 }
 
 // pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
-func (e *emptying) pods(ctx context.Context, c *kube.Client) (pods []*unstructured.Unstructured, budgets []budget,
+func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*unstructured.Unstructured, budgets []budget,
 	err error) {
 	all, err := c.ListOn(ctx, e.Node)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
 	}
-	pods = e.leaving(all)
+	pods = e.podsToEvict(all)
 	if slices.ContainsFunc(pods, func(pod *unstructured.Unstructured) bool {
 		return pod.GetDeletionTimestamp() == nil
 	}) {
@@ -136,20 +136,20 @@ func (e *emptying) pods(ctx context.Context, c *kube.Client) (pods []*unstructur
 
 // evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
 // yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
-func (e *emptying) ask(ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget) bool {
-	if e.first == nil {
-		e.first, e.asked = map[types.UID]bool{}, map[types.UID]asked{}
+func (e *evictor) evictDue(ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget) bool {
+	if e.initial == nil {
+		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}
 		for _, pod := range pods {
-			e.first[pod.GetUID()] = true
+			e.initial[pod.GetUID()] = true
 		}
 	}
 	var due []*unstructured.Unstructured
 	for _, pod := range pods {
-		last, before := e.asked[pod.GetUID()]
+		last, before := e.attempts[pod.GetUID()]
 		switch {
 		case pod.GetDeletionTimestamp() != nil:
-		case !before, time.Since(last.at) >= evictAgain, kube.BudgetCause(last.refused) != "" &&
-			len(keeping(pod, budgets)) == 0:
+		case !before, time.Since(last.at) >= evictRetryInterval, kube.BudgetCause(last.refused) != "" &&
+			len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
 		}
 	}
@@ -164,7 +164,7 @@ func (e *emptying) ask(ctx context.Context, c *kube.Client, pods []*unstructured
 	}
 	_ = asking.Wait()
 	for i, pod := range due {
-		e.asked[pod.GetUID()] = asked{time.Now(), answers[i]}
+		e.attempts[pod.GetUID()] = evictionAttempt{time.Now(), answers[i]}
 	}
 	return len(due) > 0
 }
@@ -185,7 +185,7 @@ func refusal(refused error, kept []budget) (why, remedy string) {
 		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
 			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
 	case len(kept) == 1:
-		return fmt.Sprintf("PodDisruptionBudget %s %s", kept[0].id(), kept[0].says()), more
+		return fmt.Sprintf("PodDisruptionBudget %s %s", kept[0].id(), kept[0].describe()), more
 	case cause != "":
 		return cause, more
 	}
@@ -193,34 +193,34 @@ func refusal(refused error, kept []budget) (why, remedy string) {
 }
 
 // String describes the remaining Pods in one line, which changes only when their state changes.
-func (e *emptying) String() string {
-	if e.unseen != nil {
-		return e.unseen.Error()
+func (e *evictor) String() string {
+	if e.pollErr != nil {
+		return e.pollErr.Error()
 	}
 	var all []string
-	for _, l := range e.left[:min(len(e.left), 3)] {
+	for _, l := range e.remaining[:min(len(e.remaining), 3)] {
 		all = append(all, l.name+": "+l.why)
 	}
-	if more := len(e.left) - len(all); more > 0 {
+	if more := len(e.remaining) - len(all); more > 0 {
 		all = append(all, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("%d %s on %s: %s", len(e.left), plural(len(e.left), "Pod is left", "Pods are left"), e.Node,
+	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining), plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node,
 		strings.Join(all, "; "))
 }
 
 // timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
-func (e *emptying) late() error {
+func (e *evictor) timeoutError() error {
 	again := fmt.Sprintf(
 		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
-	if len(e.left) == 0 { // the Pods were never listed
+	if len(e.remaining) == 0 { // the Pods were never listed
 		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.timeout(), e.Node,
-			e.unseen, again)
+			e.pollErr, again)
 	}
-	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.left), plural(len(e.left), "Pod is",
+	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining), plural(len(e.remaining), "Pod is",
 		"Pods are"), e.Node)}
 	var remedies []string
-	for i, l := range e.left {
-		if more := len(e.left) - i; i >= maxLeft && more > 1 {
+	for i, l := range e.remaining {
+		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {
 			lines = append(lines, fmt.Sprintf("and %d more", more))
 			break
 		}
@@ -229,8 +229,8 @@ func (e *emptying) late() error {
 			remedies = append(remedies, l.remedy)
 		}
 	}
-	if e.unseen != nil {
-		lines = append(lines, "This list may be out of date; the latest check failed: "+e.unseen.Error())
+	if e.pollErr != nil {
+		lines = append(lines, "This list may be out of date; the latest check failed: "+e.pollErr.Error())
 	}
 	for _, r := range append(remedies, again) {
 		lines = append(lines, r+".")

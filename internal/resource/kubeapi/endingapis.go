@@ -57,7 +57,7 @@ func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil {
 		return nil, err
 	}
-	by, err := askersIn(log)
+	by, err := deprecatedAPIClients(log)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", r.AuditLog, err)
 	}
@@ -98,7 +98,7 @@ func apiName(group, version, of string) string {
 
 // deprecatedAPIClients reads an audit log (audit.k8s.io/v1) and returns the clients of each API that is scheduled for
 // removal.
-func askersIn(log io.Reader) (map[string][]string, error) {
+func deprecatedAPIClients(log io.Reader) (map[string][]string, error) {
 	by := map[string][]string{}
 	lines := bufio.NewReader(log)
 	for {

@@ -38,7 +38,7 @@ func (f FlannelSubnet) ID() resource.ID { return resource.ID{Kind: "flannel-subn
 // nothing if flanneld has not written the file since boot, the Node does not exist, or the API is unreachable.
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
-	text, err := resource.ReadIfThere(env, flannelFile)
+	text, err := resource.ReadIfExists(env, flannelFile)
 	if err != nil || text == nil {
 		return o, err
 	}
@@ -96,7 +96,7 @@ func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil {
 		return resource.TransientError{Err: fmt.Errorf("restarting flannel: %w", err)}
 	}
-	why, err := resource.Patiently(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		o, err := f.Observe(ctx, env)
 		if err != nil || len(f.Diff(o)) == 0 {
 			return "", err

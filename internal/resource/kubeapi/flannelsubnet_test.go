@@ -21,7 +21,7 @@ func TestFlannelSubnet(t *testing.T) {
 			"flannel is restarted)"
 	)
 	const annotations = `name: m1, annotations: {flannel.alpha.coreos.com/kube-subnet-manager: "true"}`
-	told := strings.Replace(again, "name: m1", annotations, 1)
+	told := strings.Replace(reregistered, "name: m1", annotations, 1)
 	a, m, env, api := joinedMachine(t, nil)
 	write := func(text string) {
 		t.Helper()
@@ -32,11 +32,11 @@ func TestFlannelSubnet(t *testing.T) {
 	f := kubeapi.FlannelSubnet{Node: "m1", API: api}
 	ofNew := strings.Replace(ofOld, "10.244.1.1", "10.244.5.1", 1)
 	for _, c := range []struct{ name, file, node, want string }{
-		{"flannel has not started yet", "", again, ""},
+		{"flannel has not started yet", "", reregistered, ""},
 		{"up to date", ofNew, told, ""},
 		{"no node", ofOld, "", ""},
-		{"registered again", ofOld, again, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
-		{"registered again with the same CIDR", ofNew, again, "Pod CIDR that flannel announces" + why},
+		{"registered again", ofOld, reregistered, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
+		{"registered again with the same CIDR", ofNew, reregistered, "Pod CIDR that flannel announces" + why},
 		{"CIDR changed while flannel was running", ofOld, told, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
 		{"without a Pod CIDR yet", ofOld, withoutRange, "Pod CIDR that flannel announces" + why},
 	} {
@@ -51,18 +51,18 @@ func TestFlannelSubnet(t *testing.T) {
 			write(c.file)
 		}
 		o, err := f.Observe(t.Context(), env)
-		if got := resourcetest.InWords(f.Diff(o)); err != nil || got != c.want {
+		if got := resourcetest.FormatChanges(f.Diff(o)); err != nil || got != c.want {
 			t.Errorf("%s: error %v, got %q, want %q", c.name, err, got, c.want)
 		}
 	}
 
 	// Apply stops flannel, which announces the new CIDR after the kubelet restarts it.
-	a.Put(again)
+	a.Put(reregistered)
 	write(ofOld)
 	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{
 		resourcetest.Sandbox("flannel", "kube-flannel", "kube-flannel-ds-x"),
 		resourcetest.Sandbox("other", "default", "other"),
-	}, Containers: []*cri.Container{resourcetest.Runs("c1", "flannel"), resourcetest.Runs("c2", "other")}})
+	}, Containers: []*cri.Container{resourcetest.RunningContainer("c1", "flannel"), resourcetest.RunningContainer("c2", "other")}})
 	var stopped []string
 	m.Before = func(op string) error {
 		if id, ok := strings.CutPrefix(op, "stop container "); ok {

@@ -64,7 +64,7 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 			h.Secrets = append(h.Secrets, u.GetNamespace()+"/"+u.GetName())
 		}
 	}
-	return h, passing(err)
+	return h, markTransient(err)
 }
 
 func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, error) {

@@ -18,7 +18,7 @@ func jwtPart(token string, part int, into any) bool {
 }
 
 // signedByOtherKey reports whether token is a JWT whose header names a key other than keyID.
-func ofOtherKey(token, keyID string) bool {
+func signedByOtherKey(token, keyID string) bool {
 	var header struct{ Kid string }
 	return jwtPart(token, 0, &header) && header.Kid != keyID
 }

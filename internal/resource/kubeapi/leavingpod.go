@@ -19,7 +19,7 @@ func phaseOf(pod *unstructured.Unstructured) string {
 }
 
 // isTerminated reports whether a Pod has succeeded or failed and will not run again.
-func ended(pod *unstructured.Unstructured) bool {
+func isTerminated(pod *unstructured.Unstructured) bool {
 	phase := phaseOf(pod)
 	return phase == "Succeeded" || phase == "Failed"
 }
@@ -28,17 +28,17 @@ func ended(pod *unstructured.Unstructured) bool {
 // mirror Pods of static Pods (MirrorPodAnnotationKey in k8s.io/api/core/v1), and terminated Pods. The filters in
 // k8s.io/kubectl/pkg/drain are similar, but they delete terminated Pods and recognize only Kubernetes' built-in
 // DaemonSets.
-func staysOn(pod *unstructured.Unstructured) bool {
+func staysOnNode(pod *unstructured.Unstructured) bool {
 	_, mirror := pod.GetAnnotations()["kubernetes.io/config.mirror"]
 	owner := metav1.GetControllerOfNoCopy(pod)
-	return mirror || ended(pod) || owner != nil && owner.Kind == "DaemonSet"
+	return mirror || isTerminated(pod) || owner != nil && owner.Kind == "DaemonSet"
 }
 
 // evictablePods returns the Pods that a drain must evict, sorted by name.
-func leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
+func evictablePods(pods []unstructured.Unstructured) []*unstructured.Unstructured {
 	var list []*unstructured.Unstructured
 	for i := range pods {
-		if !staysOn(&pods[i]) {
+		if !staysOnNode(&pods[i]) {
 			list = append(list, &pods[i])
 		}
 	}
@@ -72,11 +72,11 @@ func ignoresCordons(pod *unstructured.Unstructured) bool {
 
 // terminationSlack is the time after its grace period for which a Pod may still be listed, because the kubelet must
 // first report the termination to the API.
-const endingSlack = 10 * time.Second
+const terminationSlack = 10 * time.Second
 
 // explainTerminating explains why a terminating Pod still exists, and what to do. If unreachable is not empty, it
 // explains why the kubelet cannot confirm the termination.
-func ending(pod *unstructured.Unstructured, unreachable string, now time.Time) (why, remedy string) {
+func explainTerminating(pod *unstructured.Unstructured, unreachable string, now time.Time) (why, remedy string) {
 	grace := int64(0)
 	if g := pod.GetDeletionGracePeriodSeconds(); g != nil {
 		grace = *g
@@ -87,9 +87,9 @@ func ending(pod *unstructured.Unstructured, unreachable string, now time.Time) (
 		return "is terminating, but its kubelet is unresponsive: " + unreachable,
 			"A Pod on an unreachable host stays Terminating until the host is reachable again or its node is removed from the cluster"
 	case len(pod.GetFinalizers()) > 0:
-		return "is terminating, but blocked by " + finalizersOf(pod),
+		return "is terminating, but blocked by " + describeFinalizers(pod),
 			"Wait for the controller that owns the finalizer, or remove the finalizer manually: kubectl --namespace NAMESPACE edit pod NAME"
-	case now.After(until.Add(endingSlack)):
+	case now.After(until.Add(terminationSlack)):
 		return fmt.Sprintf("is still terminating although its grace period ended at %s", until.UTC().Format(time.TimeOnly)+" UTC"),
 			"Run \"journalctl -u kubelet\" on the node to see why a Pod is stuck terminating"
 	}
@@ -98,7 +98,7 @@ func ending(pod *unstructured.Unstructured, unreachable string, now time.Time) (
 }
 
 // describeFinalizers names the finalizers that block the deletion of an object.
-func finalizersOf(u *unstructured.Unstructured) string {
+func describeFinalizers(u *unstructured.Unstructured) string {
 	return plural(len(u.GetFinalizers()), "the finalizer ", "the finalizers ") + strings.Join(u.GetFinalizers(), ", ")
 }
 

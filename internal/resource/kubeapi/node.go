@@ -74,7 +74,7 @@ func nodeRef(name string) kube.Ref { return kube.Ref{APIVersion: "v1", Kind: "No
 // records whether the node is still cordoned ("leaving": yes or no).
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := n.API.node(ctx, env, n.Name)
-	if n.API.unmade(err) || err == nil && live == nil {
+	if n.API.notCreatedYet(err) || err == nil && live == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -83,19 +83,19 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	annotations := live.GetAnnotations()
 	labels := live.GetLabels()
-	for _, key := range union(n.labelNames(), listed(annotations[labelsAnnotation])) {
+	for _, key := range union(n.labelNames(), splitList(annotations[labelsAnnotation])) {
 		if value, ok := labels[key]; ok {
 			o.Values["label "+key] = value
 		}
 	}
-	wanted := union(n.taintNames(), listed(annotations[taintsAnnotation]))
+	wanted := union(n.taintNames(), splitList(annotations[taintsAnnotation]))
 	for _, item := range taintItems(live) {
-		if t := taintOf(item); slices.Contains(wanted, t.name()) {
+		if t := parseTaint(item); slices.Contains(wanted, t.name()) {
 			o.Values["taint "+t.name()] = t.Value
 		}
 	}
 	o.Values["set labels"], o.Values["set taints"] = annotations[labelsAnnotation], annotations[taintsAnnotation]
-	o.Values["kubelet"], o.Values["runtime"] = kubeletOf(live), runtimeOf(live)
+	o.Values["kubelet"], o.Values["runtime"] = kubeletVersion(live), runtimeName(live)
 	if n.Replaces != "" {
 		o.Values["replaced"] = annotations[replacedAnnotation]
 	}
@@ -106,25 +106,25 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 }
 
 // kubeletVersion returns the kubelet version that a node reports.
-func kubeletOf(node *unstructured.Unstructured) string {
+func kubeletVersion(node *unstructured.Unstructured) string {
 	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "kubeletVersion")
 	return version
 }
 
 // runtimeName returns the name of the container runtime that a node reports.
-func runtimeOf(node *unstructured.Unstructured) string {
+func runtimeName(node *unstructured.Unstructured) string {
 	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "containerRuntimeVersion")
 	name, _, _ := strings.Cut(version, "://")
 	return name
 }
 
 // wrongKubelet reports whether a kubelet's minor version differs from the required one.
-func (n Node) old(kubelet string) bool {
+func (n Node) wrongKubelet(kubelet string) bool {
 	return n.Kubelet != "" && semver.MajorMinor(kubelet) != n.Kubelet
 }
 
 // splitList splits a comma-separated list. An empty string has no items.
-func listed(s string) []string {
+func splitList(s string) []string {
 	if s == "" {
 		return nil
 	}
@@ -137,7 +137,7 @@ func taintItems(node *unstructured.Unstructured) []any {
 	return list
 }
 
-func taintOf(item any) NodeTaint {
+func parseTaint(item any) NodeTaint {
 	m, _ := item.(map[string]any)
 	key, _ := m["key"].(string)
 	value, _ := m["value"].(string)
@@ -169,11 +169,11 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 				New: presence(want, wanted)})
 		}
 	}
-	for _, key := range union(n.labelNames(), listed(o.Value("set labels"))) {
+	for _, key := range union(n.labelNames(), splitList(o.Value("set labels"))) {
 		want, ok := n.Labels[key]
 		add("label", key, want, ok)
 	}
-	for _, name := range union(n.taintNames(), listed(o.Value("set taints"))) {
+	for _, name := range union(n.taintNames(), splitList(o.Value("set taints"))) {
 		i := slices.IndexFunc(n.Taints, func(t NodeTaint) bool { return t.name() == name })
 		if i < 0 {
 			add("taint", name, "", false)
@@ -181,7 +181,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 			add("taint", name, n.Taints[i].Value, true)
 		}
 	}
-	if is := o.Value("kubelet"); o.State != resource.Absent && n.old(is) {
+	if is := o.Value("kubelet"); o.State != resource.Absent && n.wrongKubelet(is) {
 		changes = append(changes, resource.Change{What: "kubelet", Old: is, New: n.Kubelet})
 	}
 	if is := o.Value("runtime"); o.State != resource.Absent && n.Runtime != "" && is != n.Runtime {
@@ -227,7 +227,7 @@ func presence(value string, there bool) string {
 
 // Apply waits until the node is registered and sets its labels and taints. It uncordons a node that Drain cordoned.
 func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, live, err := n.registered(ctx, env)
+	c, live, err := n.waitRegistered(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -251,12 +251,12 @@ func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstruct
 		_, err = c.Patch(ctx, ref, types.MergePatchType, b)
 		if !kube.IsConflict(err) {
 			if err != nil {
-				return passing(fmt.Errorf("patching node %s: %w", ref.Name, err))
+				return markTransient(fmt.Errorf("patching node %s: %w", ref.Name, err))
 			}
 			return nil
 		}
 		if live, err = c.Get(ctx, ref); err != nil {
-			return passing(fmt.Errorf("reading node %s: %w", ref.Name, err))
+			return markTransient(fmt.Errorf("reading node %s: %w", ref.Name, err))
 		}
 	}
 	return resource.TransientError{Err: fmt.Errorf("cannot patch node %s: repeated conflicts with other updates",
@@ -264,10 +264,10 @@ func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstruct
 }
 
 // waitRegistered waits until the node exists and reports the required kubelet and runtime.
-func (n Node) registered(ctx context.Context, env *resource.Env) (
+func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 	c *kube.Client, live *unstructured.Unstructured, err error,
 ) {
-	why, err := resource.Patiently(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		c, live, err = n.API.node(ctx, env, n.Name)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {
@@ -275,10 +275,10 @@ func (n Node) registered(ctx context.Context, env *resource.Env) (
 			return err.Error(), nil
 		case err == nil && live == nil:
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
-		case err == nil && n.old(kubeletOf(live)):
-			return fmt.Sprintf("its kubelet still reports version %s", kubeletOf(live)), nil
-		case err == nil && n.Runtime != "" && runtimeOf(live) != n.Runtime:
-			return fmt.Sprintf("its kubelet still reports %s", runtimeOf(live)), nil
+		case err == nil && n.wrongKubelet(kubeletVersion(live)):
+			return fmt.Sprintf("its kubelet still reports version %s", kubeletVersion(live)), nil
+		case err == nil && n.Runtime != "" && runtimeName(live) != n.Runtime:
+			return fmt.Sprintf("its kubelet still reports %s", runtimeName(live)), nil
 		}
 		return "", err
 	})
@@ -294,15 +294,15 @@ func (n Node) registered(ctx context.Context, env *resource.Env) (
 func (n Node) patch(live *unstructured.Unstructured) map[string]any {
 	was := live.GetAnnotations()
 	labels := map[string]any{}
-	for _, key := range listed(was[labelsAnnotation]) {
+	for _, key := range splitList(was[labelsAnnotation]) {
 		labels[key] = nil
 	}
 	for key, value := range n.Labels {
 		labels[key] = value
 	}
 	taints := slices.DeleteFunc(taintItems(live), func(item any) bool {
-		name := taintOf(item).name()
-		return slices.Contains(listed(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name)
+		name := parseTaint(item).name()
+		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name)
 	})
 	for _, t := range n.Taints {
 		item := map[string]any{"key": t.Key, "effect": t.Effect}

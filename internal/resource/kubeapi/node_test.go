@@ -25,14 +25,14 @@ func TestNode(t *testing.T) {
 	o, err := n.Observe(t.Context(), env)
 	want := "registered: no → yes\nlabel node-role.kubernetes.io/control-plane: absent → present\n" +
 		"label zone: absent → a\ntaint node-role.kubernetes.io/control-plane:NoSchedule: absent → present"
-	if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
+	if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != want {
 		t.Fatalf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {theirs: x, zone: b}},
 		spec: {podCIDR: 10.0.0.0/24, taints: [{key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"}, {key: theirs, value: x, effect: NoSchedule}]}}`)
-	if o, err = n.Observe(t.Context(), env); err != nil || !strings.Contains(resourcetest.InWords(n.Diff(o)),
-		"label zone: b → a") || strings.Contains(resourcetest.InWords(n.Diff(o)), "registered") {
-		t.Fatalf("error %v, got\n%s", err, resourcetest.InWords(n.Diff(o)))
+	if o, err = n.Observe(t.Context(), env); err != nil || !strings.Contains(resourcetest.FormatChanges(n.Diff(o)),
+		"label zone: b → a") || strings.Contains(resourcetest.FormatChanges(n.Diff(o)), "registered") {
+		t.Fatalf("error %v, got\n%s", err, resourcetest.FormatChanges(n.Diff(o)))
 	}
 	// The first patch conflicts with a controller.
 	faster := true
@@ -83,7 +83,7 @@ func TestNode(t *testing.T) {
 	o, err = n.Observe(t.Context(), env)
 	want = "label node-role.kubernetes.io/control-plane: present → absent\nlabel rack: absent → 1\n" +
 		"label zone: a → absent\ntaint node-role.kubernetes.io/control-plane:NoSchedule: present → absent"
-	if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
+	if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
@@ -111,7 +111,7 @@ func TestNodeThatIsAsItShallBe(t *testing.T) {
 	n := kubeapi.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
 		Taints: []kubeapi.NodeTaint{{Key: "c", Effect: "NoSchedule"}}}
 	o, err := n.Observe(t.Context(), env)
-	if got := resourcetest.InWords(n.Diff(o)); err != nil ||
+	if got := resourcetest.FormatChanges(n.Diff(o)); err != nil ||
 		got != "annotation kubewright.dev/labels: none → a\nannotation kubewright.dev/taints: none → c:NoSchedule" {
 		t.Errorf("error %v, got\n%s", err, got)
 	}

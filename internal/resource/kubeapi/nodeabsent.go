@@ -33,7 +33,7 @@ const (
 	// absentTime is the timeout for the whole deletion. It takes less than a second unless a finalizer blocks the Node.
 	absentTime = time.Minute
 	// absentPollInterval is the time between checks during the deletion.
-	absentLook = 500 * time.Millisecond
+	absentPollInterval = 500 * time.Millisecond
 )
 
 // ID is named after the node.
@@ -46,13 +46,13 @@ func (NodeAbsent) Destructive() {}
 // how many "pods" and "volumes" remain. The state is Absent if nothing remains.
 func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := n.API.open(ctx, env)
-	if n.API.unmade(err) {
+	if n.API.notCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	l, err := n.look(ctx, c)
+	l, err := n.findRemains(ctx, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -94,18 +94,18 @@ type remains struct {
 
 // findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
 // components: Pods held by finalizers, and attachments that a driver is detaching.
-func (n NodeAbsent) look(ctx context.Context, c *kube.Client) (remains, error) {
+func (n NodeAbsent) findRemains(ctx context.Context, c *kube.Client) (remains, error) {
 	var l remains
 	node, err := c.Get(ctx, nodeRef(n.Name))
 	switch {
 	case err == nil:
 		l.node = node
 	case !kube.IsNotFound(err):
-		return l, passing(fmt.Errorf("reading node %s: %w", n.Name, err))
+		return l, markTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
 	pods, err := c.ListOn(ctx, n.Name)
 	if err != nil {
-		return l, passing(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
+		return l, markTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
 	for i := range pods {
 		if grace := pods[i].GetDeletionGracePeriodSeconds(); grace == nil || *grace > 0 ||
@@ -115,7 +115,7 @@ func (n NodeAbsent) look(ctx context.Context, c *kube.Client) (remains, error) {
 	}
 	attached, err := c.List(ctx, kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}, "")
 	if err != nil {
-		return l, passing(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
+		return l, markTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
 	}
 	for i := range attached {
 		if to, _, _ := unstructured.NestedString(attached[i].Object, "spec", "nodeName"); to == n.Name &&
@@ -132,10 +132,10 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	if err != nil {
 		return err
 	}
-	if err := n.mayGo(ctx, env, c); err != nil {
+	if err := n.checkSafeToDelete(ctx, env, c); err != nil {
 		return err
 	}
-	why, err := resource.Patiently(ctx, env, absentLook, absentTime, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, absentPollInterval, absentTime, func(ctx context.Context) (string, error) {
 		return n.remove(ctx, c)
 	})
 	if err == nil && why != "" {
@@ -146,15 +146,15 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 
 // remove deletes as much as the order allows, and returns what it is still waiting for.
 func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
-	l, err := n.look(ctx, c)
+	l, err := n.findRemains(ctx, c)
 	if err != nil {
 		return "", err
 	}
 	if l.node != nil && l.node.GetDeletionTimestamp() == nil {
 		if err := c.Delete(ctx, nodeRef(n.Name)); err != nil {
-			return "", passing(fmt.Errorf("deleting node %s: %w", n.Name, err))
+			return "", markTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
-		if l, err = n.look(ctx, c); err != nil {
+		if l, err = n.findRemains(ctx, c); err != nil {
 			return "", err
 		}
 	}
@@ -164,16 +164,16 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	case l.node != nil:
 		return fmt.Sprintf(
 			"the deletion of node %s is blocked by %s: wait for the controller that owns the finalizer, or remove "+
-				"the finalizer manually: kubectl edit node %s", n.Name, finalizersOf(l.node), n.Name), nil
+				"the finalizer manually: kubectl edit node %s", n.Name, describeFinalizers(l.node), n.Name), nil
 	}
 	for _, pod := range l.pods {
 		if err := c.DeleteNow(ctx, pod); err != nil {
-			return "", passing(fmt.Errorf("deleting Pod %s of the deleted node %s: %w", podID(pod), n.Name,
+			return "", markTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w", podID(pod), n.Name,
 				err))
 		}
 	}
 	if len(l.pods) > 0 {
-		if l, err = n.look(ctx, c); err != nil {
+		if l, err = n.findRemains(ctx, c); err != nil {
 			return "", err
 		}
 	}
@@ -182,7 +182,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	}
 	for _, v := range l.volumes {
 		if err := c.Delete(ctx, kube.RefOf(v)); err != nil {
-			return "", passing(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
+			return "", markTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
 				kube.RefOf(v), err))
 		}
 	}
@@ -192,27 +192,27 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 // checkSafeToDelete fails if Pods would run twice, because their kubelet is alive and they would be re-created
 // elsewhere. A node stays Ready for a while after its host is gone (--node-monitor-grace-period, 50 s), so the check
 // watches the kubelet's lease, which is renewed four times per lease duration (pkg/kubelet, Kubernetes v1.37).
-func (n NodeAbsent) mayGo(ctx context.Context, env *resource.Env, c *kube.Client) error {
+func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c *kube.Client) error {
 	node, err := c.Get(ctx, nodeRef(n.Name))
 	if kube.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return passing(fmt.Errorf("reading node %s: %w", n.Name, err))
+		return markTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
 	pods, err := c.ListOn(ctx, n.Name)
 	if err != nil {
-		return passing(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
+		return markTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
-	run := leaving(pods)
+	run := evictablePods(pods)
 	if ready, _ := nodeReady(node); !ready || len(run) == 0 {
 		return nil
 	}
-	first, duration, err := n.renewed(ctx, c)
+	first, duration, err := n.leaseRenewal(ctx, c)
 	if err != nil || first == "" {
 		return err
 	}
-	env.Tell(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))
+	env.ReportProgress(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))
 	timer := time.NewTimer(duration / 2)
 	defer timer.Stop()
 	select {
@@ -220,7 +220,7 @@ func (n NodeAbsent) mayGo(ctx context.Context, env *resource.Env, c *kube.Client
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if now, _, err := n.renewed(ctx, c); err != nil || now == first {
+	if now, _, err := n.leaseRenewal(ctx, c); err != nil || now == first {
 		return err
 	}
 	return fmt.Errorf(
@@ -231,14 +231,14 @@ func (n NodeAbsent) mayGo(ctx context.Context, env *resource.Env, c *kube.Client
 }
 
 // leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.
-func (n NodeAbsent) renewed(ctx context.Context, c *kube.Client) (at string, duration time.Duration, err error) {
+func (n NodeAbsent) leaseRenewal(ctx context.Context, c *kube.Client) (at string, duration time.Duration, err error) {
 	lease, err := c.Get(ctx, kube.Ref{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: "kube-node-lease",
 		Name: n.Name})
 	if kube.IsNotFound(err) {
 		return "", 0, nil
 	}
 	if err != nil {
-		return "", 0, passing(fmt.Errorf("reading the lease of node %s: %w", n.Name, err))
+		return "", 0, markTransient(fmt.Errorf("reading the lease of node %s: %w", n.Name, err))
 	}
 	at, _, _ = unstructured.NestedString(lease.Object, "spec", "renewTime")
 	seconds, _, _ := unstructured.NestedInt64(lease.Object, "spec", "leaseDurationSeconds")

@@ -43,19 +43,19 @@ func TestNodeAbsent(t *testing.T) {
 	}{
 		{"nothing", nil, "", "", nil},
 		{"a node", []string{readyNode}, "registered: yes → no", "yes", []string{"m1"}},
-		{"a node, Pods and volumes", []string{unreachableNode, podOf("ds", "DaemonSet", "", ""),
-			podOf("web", "StatefulSet", "", ", terminationGracePeriodSeconds: 30"), attachment},
+		{"a node, Pods and volumes", []string{unreachableNode, testPod("ds", "DaemonSet", "", ""),
+			testPod("web", "StatefulSet", "", ", terminationGracePeriodSeconds: 30"), attachment},
 			"registered: yes → no", "no", []string{"m1", "ds", "web", "a1"}},
-		{"leftovers of a deleted node", []string{podOf("going", "StatefulSet",
+		{"leftovers of a deleted node", []string{testPod("going", "StatefulSet",
 			", deletionTimestamp: \"2026-01-01T00:00:00Z\", deletionGracePeriodSeconds: 30",
 			", terminationGracePeriodSeconds: 30"), attachment},
 			"pods of a node that is gone: 1 → none\nvolumes of a node that is gone: 1 → none", "",
 			[]string{"going", "a1"}},
 		{"objects held by finalizers", []string{unreachableNode,
-			podOf("held", "StatefulSet", ", finalizers: [a.b/c]", ""),
+			testPod("held", "StatefulSet", ", finalizers: [a.b/c]", ""),
 			strings.Replace(attachment, "name: a1", "name: a1, finalizers: [a.b/driver]", 1)},
 			"registered: yes → no", "no", []string{"m1", "held", "a1"}},
-		{"objects of another node", []string{strings.Replace(podOf("p", "StatefulSet", "", ""), "m1", "m2", 1),
+		{"objects of another node", []string{strings.Replace(testPod("p", "StatefulSet", "", ""), "m1", "m2", 1),
 			strings.Replace(attachment, "m1", "m2", 1)}, "", "", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestNodeAbsent(t *testing.T) {
 			}
 			n := kubeapi.NodeAbsent{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
-			if got := resourcetest.InWords(n.Diff(o)); err != nil || got != c.words || o.Value("ready") != c.ready ||
+			if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != c.words || o.Value("ready") != c.ready ||
 				(o.State == resource.Absent) != (c.words == "") {
 				t.Errorf("error %v, changes:\n%s\nwant\n%s\nobserved %v", err, got, c.words, o)
 			}
@@ -84,9 +84,9 @@ func TestNodeAbsent(t *testing.T) {
 // A Pod with the same name that now runs on another node must not be deleted.
 func TestNodeAbsentSparesOthers(t *testing.T) {
 	a, env, api := withAPI(t)
-	a.Put(podOf("web-0", "StatefulSet", "", ""))
+	a.Put(testPod("web-0", "StatefulSet", "", ""))
 	env.Progress = func(string) {
-		a.Put(strings.NewReplacer("m1", "m2", "uid: web-0", "uid: other").Replace(podOf("web-0", "StatefulSet", "",
+		a.Put(strings.NewReplacer("m1", "m2", "uid: web-0", "uid: other").Replace(testPod("web-0", "StatefulSet", "",
 			"")))
 		a.SetFailure(nil)
 	}
@@ -112,10 +112,10 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 		name, node, pod string
 		renews, fails   bool
 	}{
-		{"the kubelet runs", readyNode, podOf("web-0", "StatefulSet", "", ""), true, true},
-		{"the kubelet has just stopped", readyNode, podOf("web-0", "StatefulSet", "", ""), false, false},
-		{"the kubelet runs only DaemonSet Pods", readyNode, podOf("d", "DaemonSet", "", ""), true, false},
-		{"the node is unreachable", unreachableNode, podOf("web-0", "StatefulSet", "", ""), true, false},
+		{"the kubelet runs", readyNode, testPod("web-0", "StatefulSet", "", ""), true, true},
+		{"the kubelet has just stopped", readyNode, testPod("web-0", "StatefulSet", "", ""), false, false},
+		{"the kubelet runs only DaemonSet Pods", readyNode, testPod("d", "DaemonSet", "", ""), true, false},
+		{"the node is unreachable", unreachableNode, testPod("web-0", "StatefulSet", "", ""), true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, env, api := withAPI(t)

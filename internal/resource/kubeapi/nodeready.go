@@ -26,14 +26,14 @@ func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error)
 	defer cancel()
 	c, err := p.API.open(limited, env)
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	node, err := c.Get(limited, nodeRef(p.Name))
 	if kube.IsNotFound(err) {
 		return fmt.Sprintf("the kubelet of %s has not registered its node", p.Name), nil
 	}
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	ready, why := nodeReady(node)
 	if ready {
@@ -44,7 +44,7 @@ func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error)
 
 // retryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
 // an API server or credentials may still become available.
-func unanswered(ctx context.Context, err error) (string, error) {
+func retryProbe(ctx context.Context, err error) (string, error) {
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
@@ -67,7 +67,7 @@ func nodeReady(node *unstructured.Unstructured) (ready bool, why string) {
 
 // unresponsiveReason returns the details of the Ready condition if the kubelet has stopped reporting. It is empty if
 // the kubelet reports, whether or not the node is Ready.
-func silence(node *unstructured.Unstructured) string {
+func unresponsiveReason(node *unstructured.Unstructured) string {
 	if status, reason, message := condition(node, "Ready"); status == "Unknown" {
 		return resource.WithReason(reason, message)
 	}

@@ -21,7 +21,7 @@ type NodeRegistered struct {
 }
 
 // selfRegisterTime is how long a kubelet that has just started may take to register its node before it is restarted.
-const ownTime = 5 * time.Second
+const selfRegisterTime = 5 * time.Second
 
 // ID is named after the node.
 func (n NodeRegistered) ID() resource.ID { return resource.ID{Kind: "node-registered", Name: n.Node} }
@@ -51,7 +51,7 @@ func (n NodeRegistered) Diff(o resource.Observed) []resource.Change {
 
 // Apply restarts the kubelet, unless it registers the node by itself, and waits for the node.
 func (n NodeRegistered) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := n.wait(ctx, env, ownTime)
+	why, err := n.wait(ctx, env, selfRegisterTime)
 	if err != nil || why == "" {
 		return err
 	}
@@ -67,7 +67,7 @@ func (n NodeRegistered) Apply(ctx context.Context, env *resource.Env, _ resource
 }
 
 func (n NodeRegistered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
-	return resource.Patiently(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
+	return resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
 		live, asked, err := n.API.ownNode(ctx, env, n.Node, (*kube.Client).GetCached)
 		switch {
 		case err != nil || live != nil:

@@ -38,7 +38,7 @@ func joinedMachine(t *testing.T, restarted func(*kubefake.API)) (
 
 // reregistered is a node that was registered again. withoutRange is the same node before it got its Pod CIDR.
 const (
-	again        = `{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.244.5.0/24}}`
+	reregistered = `{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.244.5.0/24}}`
 	withoutRange = `{apiVersion: v1, kind: Node, metadata: {name: m1}}`
 )
 
@@ -48,17 +48,17 @@ func TestNodeRegistered(t *testing.T) {
 	restarts := 0
 	a, _, env, api := joinedMachine(t, func(a *kubefake.API) {
 		restarts++
-		a.Put(again)
+		a.Put(reregistered)
 	})
 	n := kubeapi.NodeRegistered{Node: "m1", API: api}
 	says := func(want string) {
 		t.Helper()
 		o, err := n.Observe(t.Context(), env)
-		if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
+		if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != want {
 			t.Errorf("error %v, got %q, want %q", err, got, want)
 		}
 	}
-	a.Put(again)
+	a.Put(reregistered)
 	says("")
 	a.Remove(m1)
 	says("registered: no → yes (the API has no node of this host any more, and its kubelet registers it only " +
@@ -70,7 +70,7 @@ func TestNodeRegistered(t *testing.T) {
 
 	// A kubelet that has just started registers by itself.
 	a.Remove(m1)
-	env.Progress = func(string) { a.Put(again) }
+	env.Progress = func(string) { a.Put(reregistered) }
 	resourcetest.Settled(t, n, env)
 	if restarts != 1 {
 		t.Errorf("the kubelet was restarted %d times, though it registered its node by itself", restarts)
@@ -92,7 +92,7 @@ func TestNodeRegistered(t *testing.T) {
 // Each plan observes thousands of nodes, which must not put load on etcd.
 func TestOwnNodeIsReadFromMemory(t *testing.T) {
 	a, _, env, api := joinedMachine(t, nil)
-	a.Put(again)
+	a.Put(reregistered)
 	if err := env.Files.Write("/run/flannel/subnet.env", resource.Attributes{Mode: 0o644},
 		strings.NewReader("FLANNEL_SUBNET=10.244.5.1/24\n")); err != nil {
 		t.Fatal(err)

@@ -53,7 +53,7 @@ func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	}
 	list, err := c.List(ctx, nodeRef(""), "")
 	if err != nil {
-		return nil, passing(err)
+		return nil, markTransient(err)
 	}
 	found := []NodeFound{}
 	for _, n := range list {

@@ -74,13 +74,13 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 	c, err := k.API.open(ctx, env)
-	if k.API.unmade(err) {
+	if k.API.notCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	for range lookAgain {
+	for range compareAttempts {
 		o, same, err := k.compare(ctx, c, want)
 		if err != nil || same {
 			return o, err
@@ -92,7 +92,7 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 
 // compareAttempts limits the retries for an object that changes during the comparison, as controllers do right after an
 // apply.
-const lookAgain = 10
+const compareAttempts = 10
 
 // compare compares the live object with the result of a dry-run apply. The result same is false if the object changed
 // between the two requests.
@@ -108,7 +108,7 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 	if live.GetDeletionTimestamp() != nil {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"deleted": "soon"}}, true, nil
 	}
-	if holds(live, want) {
+	if alreadyApplied(live, want) {
 		return resource.Observed{State: resource.Present, Values: map[string]string{}}, true, nil
 	}
 	trial, err := c.Apply(ctx, want, true)
@@ -135,7 +135,7 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 	}
 	changes := fieldChanges(o.Values)
 	for i := range changes {
-		changes[i].Disturbs = ofPodTemplate(changes[i].What, o.Values)
+		changes[i].Disturbs = inPodTemplate(changes[i].What, o.Values)
 	}
 	return changes
 }
@@ -171,5 +171,5 @@ func (k Object) failed(doing string, err error) error {
 		return fmt.Errorf("%s %s: the API server rejected it; the response is not shown because it may contain the secret",
 			doing, k.ID().Name)
 	}
-	return passing(fmt.Errorf("%s %s: %w", doing, k.ID().Name, err))
+	return markTransient(fmt.Errorf("%s %s: %w", doing, k.ID().Name, err))
 }

@@ -24,8 +24,8 @@ func TestKubeObject(t *testing.T) {
 		t.Errorf("ID = %s", id)
 	}
 	o, err := k.Observe(t.Context(), env)
-	if err != nil || o.State != resource.Absent || resourcetest.InWords(k.Diff(o)) != "present: absent → present" {
-		t.Fatalf("%v, %v: %s", o, err, resourcetest.InWords(k.Diff(o)))
+	if err != nil || o.State != resource.Absent || resourcetest.FormatChanges(k.Diff(o)) != "present: absent → present" {
+		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(k.Diff(o)))
 	}
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestObjectChanges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := resourcetest.InWords(k.Diff(o)); got != c.words {
+			if got := resourcetest.FormatChanges(k.Diff(o)); got != c.words {
 				t.Errorf("got\n%s\nwant\n%s", got, c.words)
 			}
 			for name, v := range o.Values {
@@ -138,7 +138,7 @@ func TestManyFieldsChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	words := resourcetest.InWords(k.Diff(o))
+	words := resourcetest.FormatChanges(k.Diff(o))
 	for _, part := range []string{"content\n", "  -  a: one\n", "  +  z: two\n",
 		"data.token: (not shown) → (another, not shown)"} {
 		if !strings.Contains(words, part) {
@@ -183,7 +183,7 @@ func TestPodsAreReplaced(t *testing.T) {
 		changes := k.Diff(o)
 		if got := slices.ContainsFunc(changes, func(c resource.Change) bool { return c.Disturbs }); len(changes) == 0 ||
 			got != c.disrupts {
-			t.Errorf("%s: Disturbs = %t, changes:\n%s", c.name, got, resourcetest.InWords(changes))
+			t.Errorf("%s: Disturbs = %t, changes:\n%s", c.name, got, resourcetest.FormatChanges(changes))
 		}
 	}
 }
@@ -210,7 +210,7 @@ func TestObjectThatIsBeingDeleted(t *testing.T) {
 	a.Put(strings.Replace(aConfigMap, "name: b", `name: b, deletionTimestamp: "2026-01-01T00:00:00Z"`, 1))
 	k := object(t, api, aConfigMap)
 	o, err := k.Observe(t.Context(), env)
-	if got := resourcetest.InWords(k.Diff(o)); err != nil || got != "present: being deleted → present" {
+	if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != "present: being deleted → present" {
 		t.Errorf("error %v, got %s", err, got)
 	}
 	err = k.Apply(t.Context(), env, resource.Observed{})
@@ -243,7 +243,7 @@ func TestKubeObjects(t *testing.T) {
 	o, err := k.Observe(t.Context(), env)
 	want := "ClusterRole old: present → absent (nothing asks for it any more)\n" +
 		"ConfigMap a/old: present → absent (nothing asks for it any more)"
-	if got := resourcetest.InWords(k.Diff(o)); err != nil || got != want {
+	if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != want {
 		t.Fatalf("got\n%s, %v\nwant\n%s", got, err, want)
 	}
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {

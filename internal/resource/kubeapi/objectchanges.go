@@ -22,7 +22,7 @@ const (
 	// maxValue is the size limit in bytes for a value that is shown inline.
 	maxValue = 120
 	// hiddenChanged is the placeholder for a hidden value that differs from the old hidden value.
-	hiddenToo = "(changed, not shown)"
+	hiddenChanged = "(changed, not shown)"
 	// wholeObject is the field name under which the whole object is shown as text.
 	wholeObject = "content"
 
@@ -33,7 +33,7 @@ const (
 // objectChanges returns the fields that differ between two versions of an object, as values for an Observed: "PATH is"
 // for the old value and "PATH becomes" for the new one, each only if the field exists.
 func objectChanges(live, trial *unstructured.Unstructured) map[string]string {
-	is, becomes := stated(live), stated(trial)
+	is, becomes := userFields(live), userFields(trial)
 	d := fieldDiffs{secrets: secrets(live.GetKind())}
 	d.compare("", is, becomes, true, true)
 	shown := 0
@@ -57,7 +57,7 @@ func objectChanges(live, trial *unstructured.Unstructured) map[string]string {
 
 // userFields returns an object without the fields that the server updates on each change, and without kubectl's copy of
 // the last applied configuration.
-func stated(u *unstructured.Unstructured) map[string]any {
+func userFields(u *unstructured.Unstructured) map[string]any {
 	o := u.DeepCopy().Object
 	delete(o, "status")
 	for _, name := range []string{"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp",
@@ -105,7 +105,7 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 		for _, key := range union(slices.Collect(maps.Keys(isMap)), slices.Collect(maps.Keys(becomesMap))) {
 			a, inA := isMap[key]
 			b, inB := becomesMap[key]
-			d.compare(below(path, key), a, b, inA, inB)
+			d.compare(childPath(path, key), a, b, inA, inB)
 		}
 		return
 	}
@@ -122,14 +122,14 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 	a, b := d.secrets.masked(path, is), d.secrets.masked(path, becomes)
 	f := fieldDiff{path: path, inIs: inIs, inBecomes: inBecomes}
 	if inIs {
-		f.is = valueOf(a)
+		f.is = formatValue(a)
 	}
 	if inBecomes {
-		f.becomes = valueOf(b)
+		f.becomes = formatValue(b)
 	}
 	f.secret = !reflect.DeepEqual(a, is) || !reflect.DeepEqual(b, becomes)
 	if f.secret && f.is == f.becomes {
-		f.becomes = hiddenToo
+		f.becomes = hiddenChanged
 	}
 	d.found = append(d.found, f)
 }
@@ -185,7 +185,7 @@ func union(a, b []string) []string {
 }
 
 // childPath appends a key to a field path. Keys that contain dots are written in brackets.
-func below(path, key string) string {
+func childPath(path, key string) string {
 	switch {
 	case path == "":
 		return key
@@ -196,7 +196,7 @@ func below(path, key string) string {
 }
 
 // formatValue formats a value for display: a list of scalars as one item per line, and nested values as YAML.
-func valueOf(v any) string {
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case string:
 		return v
@@ -261,7 +261,7 @@ func (s secrets) masked(path string, v any) any {
 	case map[string]any:
 		m := map[string]any{}
 		for key, item := range v {
-			m[key] = s.masked(below(path, key), item)
+			m[key] = s.masked(childPath(path, key), item)
 		}
 		return m
 	case []any:
@@ -315,7 +315,7 @@ func quoteEmpty(value string, there bool) string {
 
 // inPodTemplate reports whether a changed field belongs to the Pod template of a DaemonSet or Deployment. If the object
 // is shown as text, it compares the templates in both versions.
-func ofPodTemplate(path string, values map[string]string) bool {
+func inPodTemplate(path string, values map[string]string) bool {
 	if path != wholeObject {
 		return strings.HasPrefix(path, "spec.template.")
 	}

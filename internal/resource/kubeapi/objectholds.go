@@ -29,25 +29,25 @@ import (
 // Admission webhooks and policies do not affect the result. If one changed a desired value, that value is not equal.
 // Their other effects on a write are irrelevant while no write is needed, although a dry run would show them as desired
 // changes.
-func holds(live, want *unstructured.Unstructured) bool {
+func alreadyApplied(live, want *unstructured.Unstructured) bool {
 	owned := appliedFields(live, want.GetAPIVersion())
 	if owned == nil {
 		return false
 	}
 	// These fields identify the object and have no owner.
-	said := maps.Clone(want.Object)
-	delete(said, "apiVersion")
-	delete(said, "kind")
-	if metadata, ok := said["metadata"].(map[string]any); ok {
+	applied := maps.Clone(want.Object)
+	delete(applied, "apiVersion")
+	delete(applied, "kind")
+	if metadata, ok := applied["metadata"].(map[string]any); ok {
 		metadata = maps.Clone(metadata)
 		delete(metadata, "name")
 		delete(metadata, "namespace")
-		said["metadata"] = metadata
+		applied["metadata"] = metadata
 		if len(metadata) == 0 {
-			delete(said, "metadata")
+			delete(applied, "metadata")
 		}
 	}
-	return holdsField(owned, live.Object, said)
+	return fieldApplied(owned, live.Object, applied)
 }
 
 // appliedFields returns the fields that Kubewright owns through server-side apply (FieldsV1 in
@@ -75,22 +75,22 @@ func appliedFields(live *unstructured.Unstructured, apiVersion string) map[strin
 // fieldApplied is alreadyApplied for one field. The keys of owned are "f:NAME" for a map field, "k:KEYS" (the
 // identifying fields of an item) or "v:VALUE" for a list item, and "." for the field itself. A field that is owned as a
 // whole, or not at all, has no owned children.
-func holdsField(owned map[string]any, live, want any) bool {
+func fieldApplied(owned map[string]any, live, want any) bool {
 	if _, itself := owned["."]; len(owned) == 0 || itself && len(owned) == 1 {
 		return reflect.DeepEqual(live, want)
 	}
 	switch want := want.(type) {
 	case map[string]any:
 		live, ok := live.(map[string]any)
-		return ok && holdsMap(owned, live, want)
+		return ok && mapApplied(owned, live, want)
 	case []any:
 		live, ok := live.([]any)
-		return ok && holdsList(owned, live, want)
+		return ok && listApplied(owned, live, want)
 	}
 	return false
 }
 
-func holdsMap(owned, live, want map[string]any) bool {
+func mapApplied(owned, live, want map[string]any) bool {
 	for key := range owned {
 		name, ok := strings.CutPrefix(key, "f:")
 		if _, wanted := want[name]; key != "." && (!ok || !wanted) {
@@ -101,14 +101,14 @@ func holdsMap(owned, live, want map[string]any) bool {
 		is, there := live[name]
 		field, known := owned["f:"+name]
 		below, ok := field.(map[string]any)
-		if !there || known && !ok || !holdsField(below, is, value) {
+		if !there || known && !ok || !fieldApplied(below, is, value) {
 			return false
 		}
 	}
 	return true
 }
 
-func holdsList(owned map[string]any, live, want []any) bool {
+func listApplied(owned map[string]any, live, want []any) bool {
 	if len(live) != len(want) {
 		return false
 	}
@@ -125,7 +125,7 @@ func holdsList(owned map[string]any, live, want []any) bool {
 		below[at] = fields
 	}
 	for i := range live {
-		if !holdsField(below[i], live[i], want[i]) {
+		if !fieldApplied(below[i], live[i], want[i]) {
 			return false
 		}
 	}

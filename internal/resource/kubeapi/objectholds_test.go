@@ -301,7 +301,7 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := tried(a.Requests()); got != c.tried {
+			if got := hasDryRun(a.Requests()); got != c.tried {
 				t.Errorf("dry run sent: %v", got)
 			}
 			if d := k.Diff(o); len(d) > 0 && !c.tried {
@@ -312,7 +312,7 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 }
 
 // hasDryRun reports whether any of the requests is a dry run.
-func tried(requests []string) bool {
+func hasDryRun(requests []string) bool {
 	return slices.ContainsFunc(requests, func(r string) bool { return strings.Contains(r, "dryRun") })
 }
 
@@ -330,7 +330,7 @@ func TestSecretIsTriedIfItMayChange(t *testing.T) {
 	} {
 		a, env, api := withAPI(t)
 		a.Put(live)
-		if _, err := object(t, api, text).Observe(t.Context(), env); err != nil || tried(a.Requests()) != is {
+		if _, err := object(t, api, text).Observe(t.Context(), env); err != nil || hasDryRun(a.Requests()) != is {
 			t.Errorf("%s: dry run sent: %v; %v", text, !is, err)
 		}
 	}
@@ -350,14 +350,14 @@ func TestObjectThatIsApplied(t *testing.T) {
 	} {
 		k := object(t, api, c.want)
 		o, err := k.Observe(t.Context(), env)
-		if got := resourcetest.InWords(k.Diff(o)); err != nil || got != c.words {
+		if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != c.words {
 			t.Errorf("got\n%s, %v\nwant\n%s", got, err, c.words)
 		}
 		if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 			t.Fatal(err)
 		}
 		a.Requests()
-		if o, err := k.Observe(t.Context(), env); err != nil || len(k.Diff(o)) > 0 || tried(a.Requests()) {
+		if o, err := k.Observe(t.Context(), env); err != nil || len(k.Diff(o)) > 0 || hasDryRun(a.Requests()) {
 			t.Errorf("after it was applied: %v, %v", k.Diff(o), err)
 		}
 	}

@@ -26,7 +26,7 @@ func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Ob
 			return nil, fmt.Errorf("reading the manifest of %s: %w", component, err)
 		}
 		label(object, component)
-		o, err := NewObject(api, said(object))
+		o, err := NewObject(api, withoutNulls(object))
 		if err != nil {
 			return nil, err
 		}
@@ -67,7 +67,7 @@ func label(object map[string]any, component string) {
 }
 
 // withoutNulls removes null fields from a value, recursively and in place.
-func said(value any) any {
+func withoutNulls(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
@@ -75,11 +75,11 @@ func said(value any) any {
 				delete(v, name)
 				continue
 			}
-			v[name] = said(field)
+			v[name] = withoutNulls(field)
 		}
 	case []any:
 		for i := range v {
-			v[i] = said(v[i])
+			v[i] = withoutNulls(v[i])
 		}
 	}
 	return value

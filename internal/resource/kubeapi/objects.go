@@ -71,7 +71,7 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 			objects, err := c.List(ctx, kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}, ComponentLabel+"="+
 				k.Component+","+ManagedByLabel+"="+ManagedBy)
 			if err != nil {
-				return passing(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
+				return markTransient(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
 			}
 			for _, o := range objects {
 				r := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Namespace: o.GetNamespace(),
@@ -114,7 +114,7 @@ func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	slices.Reverse(orphaned)
 	for _, r := range orphaned {
 		if err := c.Delete(ctx, r); err != nil {
-			return passing(fmt.Errorf("deleting %s: %w", r, err))
+			return markTransient(fmt.Errorf("deleting %s: %w", r, err))
 		}
 	}
 	return nil

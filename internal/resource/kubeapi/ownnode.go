@@ -18,7 +18,7 @@ func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*ku
 		return nil, err
 	}
 	c, err := env.Kube.Open(ctx, text, a.Servers)
-	return c, passing(err)
+	return c, markTransient(err)
 }
 
 // node reads a Node. It returns nil if the Node does not exist.
@@ -34,20 +34,20 @@ func (a API) node(ctx context.Context, env *resource.Env, name string) (
 	case kube.IsNotFound(err):
 		return c, nil, nil
 	case err != nil:
-		return nil, nil, passing(fmt.Errorf("reading node %s: %w", name, err))
+		return nil, nil, markTransient(fmt.Errorf("reading node %s: %w", name, err))
 	}
 	return c, node, nil
 }
 
 // getFunc reads an object, either from the API server's cache or uncached.
-type reading func(c *kube.Client, ctx context.Context, of kube.Ref) (*unstructured.Unstructured, error)
+type getFunc func(c *kube.Client, ctx context.Context, of kube.Ref) (*unstructured.Unstructured, error)
 
 // ownNode returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
 // responds, asked is false and the result is inconclusive.
 //
 // Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
 // query at once. Callers that remove something based on the result must read uncached.
-func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read reading) (
+func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read getFunc) (
 	live *unstructured.Unstructured, asked bool, err error,
 ) {
 	c, err := a.asKubelet(ctx, env, node)

@@ -51,16 +51,16 @@ type strays struct {
 // strayPods holds the Pods that must be replaced.
 type strayPods struct {
 	// managed are the Pods that a controller will replace.
-	made []*unstructured.Unstructured
+	managed []*unstructured.Unstructured
 	// unmanaged are the names of the Pods that nothing would re-create.
-	alone []string
+	unmanaged []string
 	// leases maps host-local's lease files to sandbox IDs, for Pods connected by the wrong method.
 	leases map[string]string
 }
 
 // findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
 // exist, or the API is unreachable.
-func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading) (strays, error) {
+func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read getFunc) (strays, error) {
 	live, _, err := p.API.ownNode(ctx, env, p.Node, read)
 	if err != nil || live == nil {
 		return strays{}, err
@@ -76,7 +76,7 @@ func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading)
 	if len(found.ranges) == 0 {
 		return strays{}, nil
 	}
-	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.alone) > 0 {
+	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.unmanaged) > 0 {
 		return found, err // the remaining Pods still need the bridge as their gateway
 	}
 	addresses, err := env.Kernel.Addresses(p.Bridge)
@@ -103,7 +103,7 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	}
 	pods, err := c.ListOn(ctx, p.Node)
 	if err != nil {
-		return strayPods{}, passing(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
+		return strayPods{}, markTransient(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
 	}
 	found := sortStrays(running, pods)
 	found.leases = leases
@@ -121,22 +121,22 @@ func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) str
 		})
 		switch {
 		case i >= 0 && metav1.GetControllerOfNoCopy(&pods[i]) != nil:
-			found.made = append(found.made, &pods[i])
+			found.managed = append(found.managed, &pods[i])
 		case i >= 0, s.GetAnnotations()["kubernetes.io/config.source"] == "file":
-			found.alone = append(found.alone, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
+			found.unmanaged = append(found.unmanaged, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
 		}
 	}
-	slices.SortFunc(found.made, func(a, b *unstructured.Unstructured) int {
+	slices.SortFunc(found.managed, func(a, b *unstructured.Unstructured) int {
 		return strings.Compare(podID(a), podID(b))
 	})
-	slices.Sort(found.alone)
+	slices.Sort(found.unmanaged)
 	return found
 }
 
 // Observe records the node's Pod CIDRs ("ranges"), stray bridge addresses ("bridge"), and stray Pods that have a
 // controller ("pods"). Stray Pods without a controller only cause a warning, because the user must re-create them.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	found, err := p.look(ctx, env, (*kube.Client).GetCached)
+	found, err := p.findStrays(ctx, env, (*kube.Client).GetCached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -147,7 +147,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	for _, a := range found.addresses {
 		addresses = append(addresses, a.Masked().String())
 	}
-	for _, pod := range found.made {
+	for _, pod := range found.managed {
 		pods = append(pods, podID(pod))
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{
@@ -161,8 +161,8 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	case len(found.leases) > 0:
 		o.Values["why"] = "they were connected by Calico, which the cluster no longer uses"
 	}
-	if len(found.alone) > 0 {
-		o.Warning = someOf(found.alone) + ": " + cmp.Or(o.Value("why"),
+	if len(found.unmanaged) > 0 {
+		o.Warning = someOf(found.unmanaged) + ": " + cmp.Or(o.Value("why"),
 			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+o.Value("ranges")+" now")
 		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
 	}
@@ -191,15 +191,15 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 // Apply evicts the stray Pods, waits until they have terminated, and removes the old addresses from the bridge. The
 // bridge gets its new address when the next Pod starts.
 func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	found, err := p.look(ctx, env, (*kube.Client).Get)
+	found, err := p.findStrays(ctx, env, (*kube.Client).Get)
 	if err != nil {
 		return err
 	}
-	if len(found.made) > 0 {
-		if err := errors.Join(p.empty(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
+	if len(found.managed) > 0 {
+		if err := errors.Join(p.evictAll(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
 			return err
 		}
-		if found, err = p.look(ctx, env, (*kube.Client).Get); err != nil { // a new Pod may have changed the bridge
+		if found, err = p.findStrays(ctx, env, (*kube.Client).Get); err != nil { // a new Pod may have changed the bridge
 			return err
 		}
 	}
@@ -212,10 +212,10 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 }
 
 // evictAll evicts stray Pods until none with a controller remains.
-func (p PodAddresses) empty(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
+func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
 	var remedies []string
-	why, err := resource.Patiently(ctx, env, evictAgain, DrainTime, func(ctx context.Context) (why string, err error) {
-		why, remedies, err = p.ask(ctx, env, ranges)
+	why, err := resource.Poll(ctx, env, evictRetryInterval, DrainTime, func(ctx context.Context) (why string, err error) {
+		why, remedies, err = p.evictOnce(ctx, env, ranges)
 		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
 			return err.Error(), nil
 		}
@@ -230,11 +230,11 @@ func (p PodAddresses) empty(ctx context.Context, env *resource.Env, ranges []net
 
 // evictOnce tries to evict each stray Pod that is not terminating yet. It returns a description of the remaining Pods
 // and suggested fixes.
-func (p PodAddresses) ask(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
+func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	left string, remedies []string, err error,
 ) {
 	found, err := p.pods(ctx, env, ranges)
-	if err != nil || len(found.made) == 0 {
+	if err != nil || len(found.managed) == 0 {
 		return "", nil, err
 	}
 	c, err := p.API.asKubelet(ctx, env, p.Node)
@@ -242,10 +242,10 @@ func (p PodAddresses) ask(ctx context.Context, env *resource.Env, ranges []netip
 		return "", nil, err
 	}
 	var whys []string
-	for _, pod := range found.made {
+	for _, pod := range found.managed {
 		var why, remedy string
 		if pod.GetDeletionTimestamp() != nil {
-			why, remedy = ending(pod, "", env.Kernel.Now())
+			why, remedy = explainTerminating(pod, "", env.Kernel.Now())
 		} else {
 			why, remedy = refusal(evictStray(ctx, c, pod), nil)
 		}
@@ -263,7 +263,7 @@ func (p PodAddresses) ask(ctx context.Context, env *resource.Env, ranges []netip
 func evictStray(ctx context.Context, c *kube.Client, pod *unstructured.Unstructured) error {
 	err := c.Evict(ctx, pod)
 	if ready, _, _ := condition(pod, "Ready"); kube.BudgetCause(err) != "" && ready == "False" {
-		return c.DeleteRead(ctx, pod)
+		return c.DeleteGracefully(ctx, pod)
 	}
 	return err
 }

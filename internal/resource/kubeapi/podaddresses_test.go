@@ -40,7 +40,7 @@ func TestPodAddresses(t *testing.T) {
 		t.Helper()
 		s := resourcetest.Sandbox(name, "default", name)
 		s.Labels["io.kubernetes.pod.uid"] = "u-" + name
-		pods, containers = append(pods, s), append(containers, resourcetest.Runs("c-"+name, name))
+		pods, containers = append(pods, s), append(containers, resourcetest.RunningContainer("c-"+name, name))
 		write(address, name+"\r\neth0")
 		if rest != "" {
 			a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: ` + name + `, uid: u-` + name +
@@ -68,7 +68,7 @@ func TestPodAddresses(t *testing.T) {
 	says := func(want, note string) resource.Observed {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
-		if got := resourcetest.InWords(p.Diff(o)); err != nil || got != want || o.Warning != note {
+		if got := resourcetest.FormatChanges(p.Diff(o)); err != nil || got != want || o.Warning != note {
 			t.Errorf("error %v, changes:\n%s\nwarning %q; want\n%s\nand %q", err, got, o.Warning, want, note)
 		}
 		return o
@@ -76,7 +76,7 @@ func TestPodAddresses(t *testing.T) {
 	says("", "") // without a Node, the Pod CIDR is unknown
 	a.Put(withoutRange)
 	says("", "") // the node has no Pod CIDR yet
-	a.Put(again)
+	a.Put(reregistered)
 	const (
 		recreated = "Pods: default/db, default/web → re-created (their addresses are not of the node's Pod CIDR, " +
 			"10.244.5.0/24, so other nodes do not reach them)"
@@ -131,7 +131,7 @@ func TestPodsFollowPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, goes := range map[bool]string{true: "bridged", false: "routed"} {
 		a, m, env, api := joinedMachine(t, nil)
-		a.Put(again)
+		a.Put(reregistered)
 		const dir = "/var/lib/cni/networks/cbr0/"
 		addresses := map[string]string{"bridged": "10.244.5.2", "routed": "10.244.5.3"}
 		pods := map[string]*cri.PodSandbox{}

@@ -80,7 +80,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 
 // leaseHolder returns the ID of the sandbox that holds an address lease.
 func leaseHolder(env *resource.Env, lease string) (string, error) {
-	text, err := resource.ReadIfThere(env, lease)
+	text, err := resource.ReadIfExists(env, lease)
 	id, _, _ := strings.Cut(string(text), "\n") // the second line is the Pod's interface name
 	return strings.TrimSpace(id), err
 }

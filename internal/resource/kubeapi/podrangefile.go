@@ -54,7 +54,7 @@ func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.
 			return resource.Observed{}, err
 		case written != "":
 			ranges = written
-		case f.API.unmade(failed), errors.Is(failed, fs.ErrNotExist): // the kubelet has no credentials yet
+		case f.API.notCreatedYet(failed), errors.Is(failed, fs.ErrNotExist): // the kubelet has no credentials yet
 		default:
 			return resource.Observed{}, failed
 		}
@@ -81,7 +81,7 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 		return "", nil
 	}
 	if err != nil {
-		return "", passing(fmt.Errorf("reading node %s: %w", f.Node, err))
+		return "", markTransient(fmt.Errorf("reading node %s: %w", f.Node, err))
 	}
 	list := podRanges(node)
 	if len(list) == 0 {
@@ -106,7 +106,7 @@ func podRanges(node *unstructured.Unstructured) []string {
 
 // written returns the Pod CIDRs in the existing file, or "" if the rest of the file does not match the template.
 func (f PodRangeFile) written(env *resource.Env) (string, error) {
-	content, err := resource.ReadIfThere(env, f.Path)
+	content, err := resource.ReadIfExists(env, f.Path)
 	if err != nil {
 		return "", err
 	}
@@ -134,7 +134,7 @@ func (f PodRangeFile) Diff(o resource.Observed) []resource.Change {
 
 // Apply waits for the node's Pod CIDRs, and writes the file.
 func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	ranges, err := f.given(ctx, env)
+	ranges, err := f.waitForRanges(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.O
 }
 
 // waitForRanges waits until the node has Pod CIDRs.
-func (f PodRangeFile) given(ctx context.Context, env *resource.Env) (ranges string, err error) {
-	why, err := resource.Patiently(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
+func (f PodRangeFile) waitForRanges(ctx context.Context, env *resource.Env) (ranges string, err error) {
+	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		ranges, err = f.ranges(ctx, env)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {

@@ -35,7 +35,7 @@ func TestPodRangeFile(t *testing.T) {
 	says := func(want string) resource.Observed {
 		t.Helper()
 		o, err := f.Observe(t.Context(), env)
-		if got := resourcetest.InWords(f.Diff(o)); err != nil || got != want {
+		if got := resourcetest.FormatChanges(f.Diff(o)); err != nil || got != want {
 			t.Fatalf("error %v, got\n%s\nwant\n%s", err, got, want)
 		}
 		return o
@@ -58,7 +58,7 @@ func TestPodRangeFile(t *testing.T) {
 	// A node that was registered again has a different Pod CIDR.
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.0.2.0/24}}`)
 	o, err := f.Observe(t.Context(), env)
-	if got := resourcetest.InWords(f.Diff(o)); err != nil ||
+	if got := resourcetest.FormatChanges(f.Diff(o)); err != nil ||
 		!strings.Contains(got, `+{"ranges": [[{"subnet":"10.0.2.0/24"}]]}`) {
 		t.Errorf("error %v, got\n%s", err, got)
 	}

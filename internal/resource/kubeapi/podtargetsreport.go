@@ -52,7 +52,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	}
 	policies, err := c.ListCached(ctx, kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}, "")
 	if err != nil {
-		return nil, passing(err)
+		return nil, markTransient(err)
 	}
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
@@ -69,7 +69,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	for _, l := range labels {
 		pods, err := c.List(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: metav1.NamespaceSystem}, l)
 		if err != nil {
-			return nil, passing(err)
+			return nil, markTransient(err)
 		}
 		for _, p := range pods {
 			if t := podTarget(&p); len(t.At) > 0 {

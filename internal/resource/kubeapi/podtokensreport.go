@@ -50,7 +50,7 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 				} `json:"kubernetes.io"`
 			}
 			// A token that is not bound to this Pod comes from a projected Secret: the kubelet does not renew it.
-			if ofOtherKey(token, keyID) && jwtPart(token, 1, &claims) && claims.Of.Pod.UID == uid {
+			if signedByOtherKey(token, keyID) && jwtPart(token, 1, &claims) && claims.Of.Pod.UID == uid {
 				pods = append(pods, claims.Of.Namespace+"/"+claims.Of.Pod.Name)
 			}
 		})

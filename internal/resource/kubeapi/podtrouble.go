@@ -14,7 +14,7 @@ import (
 // crash identifies a container that exited without a termination message in its Pod's status.
 type crash struct {
 	pod, container string
-	runs           bool // the container was restarted, so the crash is in its previous log
+	restarted      bool // the container was restarted, so the crash is in its previous log
 }
 
 // podTrouble returns the most informative reason why one of the Pods is not ready: "Pod coredns-7f9c-x2x on w1:
@@ -26,7 +26,7 @@ func podTrouble(pods []unstructured.Unstructured) (trouble string, of crash) {
 		if status, _, _ := condition(&p, "Ready"); status == "True" || p.GetDeletionTimestamp() != nil {
 			continue
 		}
-		why, telling, crashed := troubleOf(&p)
+		why, telling, crashed := notReadyReason(&p)
 		if telling <= best {
 			continue
 		}
@@ -59,7 +59,7 @@ func restartedPod(pods []unstructured.Unstructured, now time.Time) (trouble stri
 				continue
 			}
 			name, _ := c["name"].(string)
-			why, said := endedBefore(c)
+			why, said := lastTermination(c)
 			if !said {
 				of = crash{p.GetName(), name, true}
 			}
@@ -71,16 +71,16 @@ func restartedPod(pods []unstructured.Unstructured, now time.Time) (trouble stri
 
 // Ranks of the reasons why a Pod is not ready, from least to most informative.
 const (
-	onItsWay = iota + 1
-	unready
-	stuck
+	rankStarting = iota + 1
+	rankUnready
+	rankStuck
 )
 
 // notReadyReason explains why a Pod is not ready. It also returns the name of a container that crashed without a
 // termination message, if there is one.
-func troubleOf(p *unstructured.Unstructured) (why string, telling int, crashed string) {
+func notReadyReason(p *unstructured.Unstructured) (why string, rank int, crashed string) {
 	if status, reason, message := condition(p, "PodScheduled"); status == "False" {
-		return resource.WithReason(reason, message), stuck, ""
+		return resource.WithReason(reason, message), rankStuck, ""
 	}
 	var waiting string
 	for _, field := range []string{"initContainerStatuses", "containerStatuses"} {
@@ -88,12 +88,12 @@ func troubleOf(p *unstructured.Unstructured) (why string, telling int, crashed s
 		for _, item := range list {
 			c, _ := item.(map[string]any)
 			name, _ := c["name"].(string)
-			why, telling, silent := containerTrouble(c)
-			if telling == stuck && silent {
+			why, rank, silent := containerTrouble(c)
+			if rank == rankStuck && silent {
 				crashed = name
 			}
-			if telling == stuck {
-				return name + ": " + why, stuck, crashed
+			if rank == rankStuck {
+				return name + ": " + why, rankStuck, crashed
 			}
 			if waiting == "" && why != "" {
 				waiting = name + ": " + why
@@ -103,56 +103,56 @@ func troubleOf(p *unstructured.Unstructured) (why string, telling int, crashed s
 	if phase, _, _ := unstructured.NestedString(p.Object, "status", "phase"); phase == "Failed" {
 		reason, _, _ := unstructured.NestedString(p.Object, "status", "reason")
 		message, _, _ := unstructured.NestedString(p.Object, "status", "message")
-		return resource.WithReason(reason, message), stuck, ""
+		return resource.WithReason(reason, message), rankStuck, ""
 	}
 	if waiting != "" {
-		return waiting, onItsWay, ""
+		return waiting, rankStarting, ""
 	}
 	if _, reason, message := condition(p, "Ready"); reason != "" {
-		return resource.WithReason(reason, message), unready, ""
+		return resource.WithReason(reason, message), rankUnready, ""
 	}
-	return "its kubelet has not reported a status yet", onItsWay, ""
+	return "its kubelet has not reported a status yet", rankStarting, ""
 }
 
 // containerTrouble explains from a container's status why it is not running, and reports whether it crashed without a
 // termination message.
-func containerTrouble(c map[string]any) (why string, telling int, silent bool) {
+func containerTrouble(c map[string]any) (why string, rank int, silent bool) {
 	get := func(fields ...string) string {
 		s, _, _ := unstructured.NestedString(c, fields...)
 		return s
 	}
 	if reason := get("state", "waiting", "reason"); reason == "ContainerCreating" || reason == "PodInitializing" {
-		return reason, onItsWay, false
+		return reason, rankStarting, false
 	} else if reason != "" {
-		why, said := endedBefore(c)
-		return resource.WithReason(reason, get("state", "waiting", "message")) + why, stuck, !said
+		why, said := lastTermination(c)
+		return resource.WithReason(reason, get("state", "waiting", "message")) + why, rankStuck, !said
 	}
 	if code, ok, _ := unstructured.NestedInt64(c, "state", "terminated", "exitCode"); ok && code != 0 {
 		why := resource.WithReason(get("state", "terminated", "reason"), fmt.Sprintf("exited with code %d", code))
-		if said := lastWords(get("state", "terminated", "message")); said != "" {
-			return why + ": " + said, stuck, false
+		if said := terminationSummary(get("state", "terminated", "message")); said != "" {
+			return why + ": " + said, rankStuck, false
 		}
-		return why, stuck, true
+		return why, rankStuck, true
 	}
 	return "", 0, false
 }
 
 // lastTermination describes a container's previous termination, if any. The boolean result is false if the container's
 // log is needed for details.
-func endedBefore(c map[string]any) (why string, said bool) {
+func lastTermination(c map[string]any) (why string, said bool) {
 	code, ended, _ := unstructured.NestedInt64(c, "lastState", "terminated", "exitCode")
 	if !ended {
 		return "", true
 	}
 	why = fmt.Sprintf("; exited with code %d", code)
 	message, _, _ := unstructured.NestedString(c, "lastState", "terminated", "message")
-	if said := lastWords(message); said != "" {
+	if said := terminationSummary(message); said != "" {
 		return why + ": " + said, true
 	}
 	return why, false
 }
 
 // terminationSummary returns the relevant lines of a container's termination message.
-func lastWords(message string) string {
-	return strings.Join(resource.Telling(strings.Split(message, "\n")), " | ")
+func terminationSummary(message string) string {
+	return strings.Join(resource.RelevantLines(strings.Split(message, "\n")), " | ")
 }

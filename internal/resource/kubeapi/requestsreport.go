@@ -45,7 +45,7 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	}
 	list, err := c.List(ctx, kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}, "")
 	if err != nil {
-		return nil, passing(err)
+		return nil, markTransient(err)
 	}
 	found := []RequestFound{}
 	for _, u := range list {

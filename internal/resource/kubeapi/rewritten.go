@@ -19,7 +19,7 @@ const (
 	rewritePause = 10 * time.Millisecond
 	// maxRefusals is the number of rejections after which the remaining objects of a resource type are skipped, because
 	// a webhook may be slow to fail.
-	mostRefusals = 20
+	maxRefusals = 20
 )
 
 // Rewritten re-encrypts everything in etcd with the current encryption settings, so that no other key is needed to read
@@ -48,7 +48,7 @@ func (r Rewritten) ID() resource.ID { return resource.ID{Kind: "rewritten", Name
 // Observe reads etcd up to the first stale value. The state is Present only if it read everything and found none.
 func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := r.storage(ctx, env)
-	if r.unmade(err) {
+	if r.notCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -101,9 +101,9 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 	defer pace.Stop()
 	for i, o := range all {
 		if i%500 == 0 {
-			env.Tell(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
+			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
 		}
-		if o.internal || refusals[o.of] >= mostRefusals {
+		if o.internal || refusals[o.of] >= maxRefusals {
 			continue
 		}
 		<-pace.C
@@ -114,7 +114,7 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if !known {
 			var err error
 			if version, err = servedVersion(ctx, c, o.of); err != nil {
-				return nil, passing(err)
+				return nil, markTransient(err)
 			}
 			versions[o.of] = version
 		}
@@ -126,7 +126,7 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		}
 		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
 		if _, lost := errors.AsType[*kube.UnreachableError](err); lost {
-			return nil, passing(fmt.Errorf("rewriting %s: %w", o, err))
+			return nil, markTransient(fmt.Errorf("rewriting %s: %w", o, err))
 		}
 		if err != nil && !kube.IsNotFound(err) && !kube.IsConflict(err) {
 			refusals[o.of]++
@@ -182,7 +182,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 	explained, mayPass := map[schema.GroupVersionResource]bool{}, true
 	for _, o := range stale {
 		if err := failed[o.key]; err != nil {
-			names, mayPass = append(names, o.String()), mayPass && kube.MayPass(err)
+			names, mayPass = append(names, o.String()), mayPass && kube.IsTransient(err)
 			if !explained[o.of] {
 				explained[o.of], reasons = true, append(reasons, fmt.Sprintf("%s: %v", o, err))
 			}

@@ -52,7 +52,7 @@ func TestRewritten(t *testing.T) {
 	}
 	dir, env := t.TempDir(), fake.New("m", nil).Env(nil)
 	write := func(name, content string) {
-		resourcetest.Lay(t, env, "/"+name, content)
+		resourcetest.WriteFile(t, env, "/"+name, content)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +74,7 @@ func TestRewritten(t *testing.T) {
 	}
 	kubectl := func(line, objects string) {
 		t.Helper()
-		if why, err := resource.Patiently(t.Context(), env, time.Second, time.Minute,
+		if why, err := resource.Poll(t.Context(), env, time.Second, time.Minute,
 			func(context.Context) (string, error) {
 				c := command("kubectl --kubeconfig=conf --cache-dir=cache " + line)
 				c.Stdin = strings.NewReader(strings.ReplaceAll("\n"+objects, "\n{", "\n---\n{"))
@@ -187,7 +187,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 	if err != nil {
 		t.Fatal(err)
 	}
-	resourcetest.Lay(t, env, "/log/audit.log", string(log))
+	resourcetest.WriteFile(t, env, "/log/audit.log", string(log))
 	found, err := kubeapi.CredentialsReport{AuditLog: "/log/audit.log"}.Look(t.Context(), env)
 	if uses, _ := found.([]kubeapi.CredentialUse); len(uses) != 1 || uses[0].Program != "kubectl" {
 		t.Errorf("in a real audit log: %v, %v", found, err)

@@ -61,14 +61,14 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 	defer cancel()
 	c, err := p.API.open(limited, env)
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
-	why, err := p.look(limited, env, c, false)
+	why, err := p.status(limited, env, c, false)
 	if err == nil && why == "" { // confirm uncached: the cache may predate the apply or miss new nodes
-		why, err = p.look(limited, env, c, true)
+		why, err = p.status(limited, env, c, true)
 	}
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	return why, nil
 }
@@ -78,7 +78,7 @@ type lister func(ctx context.Context, of kube.Ref, labels string) ([]unstructure
 
 // status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete. Unless fresh
 // is set, it reads from the API server's cache.
-func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fresh bool) (string, error) {
+func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, fresh bool) (string, error) {
 	get, list := c.GetCached, lister(c.ListCached)
 	if fresh {
 		get, list = c.Get, c.List
@@ -90,40 +90,40 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fr
 	if err != nil {
 		return "", err
 	}
-	why := rolledOut(u, 0)
+	why := rolloutProgress(u, 0)
 	if why == "" {
-		return p.restarted(ctx, env, c, list, u)
+		return p.recentCrash(ctx, env, c, list, u)
 	}
 	nodes, err := list(ctx, nodeRef(""), "")
 	if err != nil {
 		return "", err
 	}
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
-	pods, err := podsOf(ctx, list, u)
+	pods, err := workloadPods(ctx, list, u)
 	if err == nil && p.After.holdBack(nodes, pods) {
 		return "", nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {
-		if missing := excused(p.Kind, nodes, pods); missing > 0 && rolledOut(u, missing) == "" {
+		if missing := toleratedMissing(p.Kind, nodes, pods); missing > 0 && rolloutProgress(u, missing) == "" {
 			return "", nil
 		}
 	}
 	why = fmt.Sprintf("%s: %s", p.ref(), why)
 	if trouble, crashed := podTrouble(pods); trouble != "" {
-		why += "; " + trouble + p.said(ctx, c, crashed)
+		why += "; " + trouble + p.crashLog(ctx, c, crashed)
 	}
 	return why, nil
 }
 
 // crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.
-func (p Rollout) said(ctx context.Context, c *kube.Client, of crash) string {
+func (p Rollout) crashLog(ctx context.Context, c *kube.Client, of crash) string {
 	if of.container == "" {
 		return ""
 	}
 	limited, cancel := context.WithTimeout(ctx, logTime)
 	defer cancel()
-	lines, err := c.Log(limited, p.Namespace, of.pod, of.container, of.runs, resource.LastLines)
-	if said := resource.Telling(lines); err == nil && len(said) > 0 {
+	lines, err := c.Log(limited, p.Namespace, of.pod, of.container, of.restarted, resource.LastLines)
+	if said := resource.RelevantLines(lines); err == nil && len(said) > 0 {
 		return ": " + strings.Join(said, " | ")
 	}
 	return ""
@@ -134,7 +134,7 @@ const logTime = 2 * time.Second
 
 // recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
 // skips the check if all Pods have been ready for long enough to be available.
-func (p Rollout) restarted(
+func (p Rollout) recentCrash(
 	ctx context.Context, env *resource.Env, c *kube.Client, list lister, u *unstructured.Unstructured,
 ) (string, error) {
 	ready, _, _ := unstructured.NestedInt64(u.Object, "status", "numberReady")
@@ -142,7 +142,7 @@ func (p Rollout) restarted(
 	if p.Kind != "DaemonSet" || available >= ready {
 		return "", nil
 	}
-	pods, err := podsOf(ctx, list, u)
+	pods, err := workloadPods(ctx, list, u)
 	if err != nil {
 		return "", err
 	}
@@ -150,11 +150,11 @@ func (p Rollout) restarted(
 	if trouble == "" {
 		return "", nil
 	}
-	return fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.said(ctx, c, crashed)), nil
+	return fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.crashLog(ctx, c, crashed)), nil
 }
 
 // toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
-func excused(kind string, nodes, pods []unstructured.Unstructured) int64 {
+func toleratedMissing(kind string, nodes, pods []unstructured.Unstructured) int64 {
 	n := int64(0)
 	if kind == "DaemonSet" {
 		for _, node := range nodes {
@@ -180,7 +180,7 @@ func excused(kind string, nodes, pods []unstructured.Unstructured) int64 {
 
 // rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status
 // (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). Up to missing Pods may be absent.
-func rolledOut(u *unstructured.Unstructured, missing int64) string {
+func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	number := func(fields ...string) int64 {
 		n, _, _ := unstructured.NestedInt64(u.Object, fields...)
 		return n
@@ -211,7 +211,7 @@ func rolledOut(u *unstructured.Unstructured, missing int64) string {
 }
 
 // workloadPods returns the Pods that a workload's selector matches.
-func podsOf(ctx context.Context, list lister, u *unstructured.Unstructured) ([]unstructured.Unstructured, error) {
+func workloadPods(ctx context.Context, list lister, u *unstructured.Unstructured) ([]unstructured.Unstructured, error) {
 	m, _, err := unstructured.NestedMap(u.Object, "spec", "selector")
 	if err != nil {
 		return nil, err

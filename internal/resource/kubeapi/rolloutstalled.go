@@ -28,7 +28,7 @@ func (r RolloutNotStalled) ID() resource.ID {
 
 // Observe returns Absent if Pods are due for replacement. It leaves read errors for the probe to report.
 func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if _, due, _ := r.look(ctx, env); len(due) > 0 {
+	if _, due, _ := r.nextBatch(ctx, env); len(due) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
@@ -46,14 +46,14 @@ func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
 func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for {
 		replaced := false
-		_, err := resource.Patiently(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
-			c, due, steady := r.look(ctx, env)
+		_, err := resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
+			c, due, steady := r.nextBatch(ctx, env)
 			if len(due) > 0 && !steady {
 				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
 			}
 			for i := range due {
-				if err := c.DeleteRead(ctx, &due[i]); err != nil {
-					return "", passing(err)
+				if err := c.DeleteGracefully(ctx, &due[i]); err != nil {
+					return "", markTransient(err)
 				}
 				replaced = true
 			}
@@ -71,7 +71,7 @@ func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string
 	return why
 }
 
-func (r RolloutNotStalled) look(ctx context.Context, env *resource.Env) (
+func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	c *kube.Client, due []unstructured.Unstructured, steady bool,
 ) {
 	c, err := r.Of.API.open(ctx, env)
@@ -83,7 +83,7 @@ func (r RolloutNotStalled) look(ctx context.Context, env *resource.Env) (
 		return nil, nil, false
 	}
 	nodes, errNodes := c.ListCached(ctx, nodeRef(""), "")
-	pods, err := podsOf(ctx, c.List, set)
+	pods, err := workloadPods(ctx, c.List, set)
 	if err != nil || errNodes != nil {
 		return nil, nil, false
 	}

@@ -37,7 +37,7 @@ func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
-		return resource.Observed{}, passing(err)
+		return resource.Observed{}, markTransient(err)
 	}
 	seen, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	return resource.Observed{State: resource.Present, Values: map[string]string{"seen": resource.YesNo(seen > 0)}}, nil
@@ -59,18 +59,18 @@ func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.
 	}
 	u, err := c.Get(ctx, r.Of.ref())
 	if err != nil {
-		return passing(err)
+		return markTransient(err)
 	}
 	patch := func(of kube.Ref, status string) error {
 		if _, err := c.Patch(ctx, of, types.MergePatchType, []byte(`{"status":`+status+`}`), "status"); err != nil {
-			return passing(fmt.Errorf("%s: %w", of, err))
+			return markTransient(fmt.Errorf("%s: %w", of, err))
 		}
 		return nil
 	}
 	if r.Of.Kind == "Deployment" {
 		sets, err := c.List(ctx, kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}, "")
 		if err != nil {
-			return passing(err)
+			return markTransient(err)
 		}
 		for _, s := range sets {
 			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == u.GetUID() {

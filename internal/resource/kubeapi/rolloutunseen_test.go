@@ -26,7 +26,7 @@ func TestRolloutUnseen(t *testing.T) {
 	}
 	for _, want := range []string{"status: that of the backup → unknown", ""} {
 		o, err := r.Observe(t.Context(), env)
-		if got := resourcetest.InWords(r.Diff(o)); err != nil || got != want {
+		if got := resourcetest.FormatChanges(r.Diff(o)); err != nil || got != want {
 			t.Fatalf("changes = %q, %v; want %q", got, err, want)
 		}
 		if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {

@@ -34,7 +34,7 @@ func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
 func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, error) {
 	c, err := p.API.open(ctx, env)
 	if err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
 	var lacking []string
@@ -43,7 +43,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 			lacking = append(lacking, u.GetName())
 		}
 	}); err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	published := map[string]bool{}
 	if err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, "metadata.name="+rootCAName,
@@ -51,7 +51,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 			bundle, _, _ := unstructured.NestedString(u.Object, "data", "ca.crt")
 			published[u.GetNamespace()] = bundleHasAll(bundle, p.Certificates)
 		}); err != nil {
-		return unanswered(ctx, err)
+		return retryProbe(ctx, err)
 	}
 	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
 		return "", nil

@@ -49,7 +49,7 @@ func converges(t *testing.T, env *resource.Env, r resource.Resource) {
 	}
 }
 
-func finds(t *testing.T, env *resource.Env, r resource.Report, want any) {
+func checkReport(t *testing.T, env *resource.Env, r resource.Report, want any) {
 	t.Helper()
 	if got, err := r.Look(t.Context(), env); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: %+v, %v; want %+v", r.ID(), got, err, want)
@@ -116,10 +116,10 @@ func TestTokenSecrets(t *testing.T) {
 		strings.Contains(err.Error(), "its content") {
 		t.Error(err)
 	}
-	finds(t, env, kubeapi.HoldersReport{API: api, KeyID: "new"}, kubeapi.Holders{Secrets: []string{"a/fixed"}})
+	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "new"}, kubeapi.Holders{Secrets: []string{"a/fixed"}})
 	a.SetFailure(nil)
 	converges(t, env, r)
-	finds(t, env, kubeapi.HoldersReport{API: api, KeyID: "next"}, kubeapi.Holders{Secrets: []string{"a/new"}})
+	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "next"}, kubeapi.Holders{Secrets: []string{"a/new"}})
 }
 
 func TestPodTokens(t *testing.T) {
@@ -127,13 +127,13 @@ func TestPodTokens(t *testing.T) {
 		m := fake.New("m", nil)
 		m.DeclareUnit(systemd.KubeletUnit, true, true)
 		env := m.Env(nil)
-		finds(t, env, kubeapi.PodTokensReport{KeyID: "new"}, []string{})
+		checkReport(t, env, kubeapi.PodTokensReport{KeyID: "new"}, []string{})
 		for pod, token := range map[string]string{"p": aJWT("old", "p"), "q": aJWT("new", "q"),
 			"r": aJWT("old", "another"), "s": "no.token.here"} {
-			resourcetest.Lay(t, env, "/var/lib/kubelet/pods/"+pod+"/volumes/kubernetes.io~projected/v/..1/t", token)
+			resourcetest.WriteFile(t, env, "/var/lib/kubelet/pods/"+pod+"/volumes/kubernetes.io~projected/v/..1/t", token)
 		}
 		converges(t, env, kubeapi.PodTokens{KeyID: "new"})
-		finds(t, env, kubeapi.PodTokensReport{KeyID: "new"}, []string{"a/p"})
+		checkReport(t, env, kubeapi.PodTokensReport{KeyID: "new"}, []string{"a/p"})
 		converges(t, env, kubeapi.PodTokens{KeyID: "next"})
 		if n := m.Restarts(systemd.KubeletUnit); n != 2 {
 			t.Errorf("%d restarts for two keys", n)
@@ -162,10 +162,10 @@ func TestHoldersReport(t *testing.T) {
 			a.Put(fmt.Sprintf("{metadata: {name: %s}, apiVersion: "+text+"}", name, "{caBundle: "+inBase64(bundle)+"}"))
 		}
 	}
-	finds(t, env, kubeapi.HoldersReport{API: api}, kubeapi.Holders{Nodes: []string{"m1"}})
+	checkReport(t, env, kubeapi.HoldersReport{API: api}, kubeapi.Holders{Nodes: []string{"m1"}})
 	r := kubeapi.HoldersReport{API: api, OldCAs: []string{oldDigest}, NewCA: digest,
 		Before: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	finds(t, env, r, kubeapi.Holders{Nodes: []string{"m1"}, Pods: []string{"a/p0", "a/p1"},
+	checkReport(t, env, r, kubeapi.Holders{Nodes: []string{"m1"}, Pods: []string{"a/p0", "a/p1"},
 		Bundles: []string{"MutatingWebhookConfiguration old", "APIService old", "CustomResourceDefinition old"}})
 	for i := range 1001 {
 		a.Put(fmt.Sprintf(pod, i))
@@ -188,16 +188,16 @@ func TestCredentialsReport(t *testing.T) {
 		t.Error("a missing log did not cause an error")
 	}
 	const id, account = "X509SHA256=1", "system:serviceaccount:kube-system:x"
-	resourcetest.Lay(t, env, "/log/audit-2026-01-01T00-00-00.000.log.gz", "too old to be read")
-	resourcetest.Lay(t, env, "/log/audit-2026-01-05T00-00-00.000.log",
+	resourcetest.WriteFile(t, env, "/log/audit-2026-01-01T00-00-00.000.log.gz", "too old to be read")
+	resourcetest.WriteFile(t, env, "/log/audit-2026-01-05T00-00-00.000.log",
 		line(2, "ann", id, "helm", "")+line(4, "ann", id, "kubectl/v1", ""))
-	resourcetest.Lay(t, env, r.AuditLog, line(6, "ann", id, "kubectl x", "")+line(7, "ann", id, "kubectl/v2", "")+
+	resourcetest.WriteFile(t, env, r.AuditLog, line(6, "ann", id, "kubectl x", "")+line(7, "ann", id, "kubectl/v2", "")+
 		line(7, "ann", id, "kubewright", "")+line(7, "system:node:a", id, "kubelet", "")+
 		line(7, account, "JTI=1", "kube-controller-manager/v1", "")+line(7, account, "JTI=2", "app", "p")+
 		line(8, "bob", id, "cut", "")[:120])
-	finds(t, env, r, []kubeapi.CredentialUse{
+	checkReport(t, env, r, []kubeapi.CredentialUse{
 		{Credential: id, User: "ann", Program: "kubectl", From: "10.0.0.7", First: day(4), Last: day(7)}})
 	r.Tokens = true
-	finds(t, env, r, []kubeapi.CredentialUse{{Credential: "JTI=2", User: account, Program: "app",
+	checkReport(t, env, r, []kubeapi.CredentialUse{{Credential: "JTI=2", User: account, Program: "app",
 		Pod: "kube-system/p", From: "10.0.0.7", First: day(7), Last: day(7)}})
 }

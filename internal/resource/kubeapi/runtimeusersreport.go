@@ -51,7 +51,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 		}
 	})
 	if err != nil {
-		return nil, passing(fmt.Errorf("reading Pods: %w", err))
+		return nil, markTransient(fmt.Errorf("reading Pods: %w", err))
 	}
 	found := []string{}
 	for u, pods := range users {

@@ -40,7 +40,7 @@ func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, e
 		return s, fmt.Errorf("cannot load the credentials for etcd: %w", err)
 	}
 	s.builtIn, err = s.api.BuiltIn(ctx)
-	return s, passing(err)
+	return s, markTransient(err)
 }
 
 // stale returns up to most stale objects from the main etcd and the events etcd.
@@ -73,7 +73,7 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 				stale = append(stale, o)
 			}
 			if read++; read%20000 == 0 {
-				s.env.Tell(fmt.Sprintf("reading etcd: %d objects", read))
+				s.env.ReportProgress(fmt.Sprintf("reading etcd: %d objects", read))
 				stopped = interruption(ctx, s.env)
 			}
 			return len(stale) < most && stopped == nil

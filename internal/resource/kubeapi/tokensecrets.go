@@ -27,7 +27,7 @@ func (s TokenSecrets) ID() resource.ID { return resource.ID{Kind: "token-secrets
 // Observe records whether there are "old" tokens (yes or no).
 func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := s.open(ctx, env)
-	if s.unmade(err) {
+	if s.notCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -35,7 +35,7 @@ func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.
 	}
 	old, err := oldTokenSecrets(ctx, c, s.KeyID)
 	if err != nil {
-		return resource.Observed{}, passing(err)
+		return resource.Observed{}, markTransient(err)
 	}
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"old": resource.YesNo(len(old) > 0)}}, nil
@@ -58,7 +58,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	old, err := oldTokenSecrets(ctx, c, s.KeyID)
 	if err != nil {
-		return passing(err)
+		return markTransient(err)
 	}
 	var refused []string
 	var first error
@@ -67,12 +67,12 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 			return err
 		}
 		if i%100 == 0 {
-			env.Tell(fmt.Sprintf("replacing tokens: %d of %d", i, len(old)))
+			env.ReportProgress(fmt.Sprintf("replacing tokens: %d of %d", i, len(old)))
 		}
 		switch err := setData(ctx, c, secret, "token", nil); {
 		case err == nil || kube.IsNotFound(err):
-		case kube.MayPass(err):
-			return passing(fmt.Errorf("replacing the token of %s: %w", kube.RefOf(secret), secretRefusal{err}))
+		case kube.IsTransient(err):
+			return markTransient(fmt.Errorf("replacing the token of %s: %w", kube.RefOf(secret), secretRefusal{err}))
 		default:
 			refused, first = append(refused, kube.RefOf(secret).String()), cmp.Or(first, err)
 		}
@@ -92,7 +92,7 @@ func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*unst
 	var old []*unstructured.Unstructured
 	err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret"}, "type=kubernetes.io/service-account-token",
 		func(u *unstructured.Unstructured) {
-			if ofOtherKey(dataOf(u, "token"), keyID) {
+			if signedByOtherKey(secretValue(u, "token"), keyID) {
 				delete(u.Object, "data")
 				old = append(old, u.DeepCopy()) // copy so that the list page can be freed
 			}

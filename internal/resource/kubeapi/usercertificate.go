@@ -39,8 +39,8 @@ const clientSigner = "kubernetes.io/kube-apiserver-client"
 // The timeout and polling interval for signing. A running controller manager signs in milliseconds, but electing a new
 // leader first takes 15 s (--leader-elect-lease-duration).
 const (
-	signTime = 45 * time.Second
-	signLook = 250 * time.Millisecond
+	signTime         = 45 * time.Second
+	signPollInterval = 250 * time.Millisecond
 )
 
 // Issue requests and approves the certificate, and returns it as PEM. The CertificateSigningRequest stays visible to
@@ -64,7 +64,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 		},
 	}}
 	if _, err := c.Apply(ctx, request, false); err != nil {
-		return nil, passing(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
+		return nil, markTransient(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
 	}
 	defer func() {
 		if err == nil {
@@ -80,19 +80,19 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	approval := []byte(
 		`{"status":{"conditions":[{"type":"Approved","status":"True","reason":"Kubewright","message":"asked for by \"kubewright kubeconfig\""}]}}`)
 	if _, err := c.Patch(ctx, ref, types.MergePatchType, approval, "approval"); err != nil {
-		return nil, passing(fmt.Errorf("approving %s: %w", ref, err))
+		return nil, markTransient(fmt.Errorf("approving %s: %w", ref, err))
 	}
-	return u.signed(ctx, env, c, ref)
+	return u.waitSigned(ctx, env, c, ref)
 }
 
 // waitSigned waits until the certificate is issued.
-func (u UserCertificate) signed(
+func (u UserCertificate) waitSigned(
 	ctx context.Context, env *resource.Env, c *kube.Client, ref kube.Ref,
 ) (certificate []byte, err error) {
-	why, err := resource.Patiently(ctx, env, signLook, signTime, func(ctx context.Context) (why string, err error) {
+	why, err := resource.Poll(ctx, env, signPollInterval, signTime, func(ctx context.Context) (why string, err error) {
 		live, err := c.Get(ctx, ref)
 		if err != nil {
-			return "", passing(fmt.Errorf("reading %s: %w", ref, err))
+			return "", markTransient(fmt.Errorf("reading %s: %w", ref, err))
 		}
 		certificate, why = signedCertificate(live)
 		switch {

@@ -17,7 +17,7 @@ import (
 )
 
 // respondWithStatus simulates a controller that sets the given status on each approved request.
-func decides(a *kubefake.API, status string) {
+func respondWithStatus(a *kubefake.API, status string) {
 	a.SetFailure(func(r *http.Request) *kubefake.Failure {
 		if dir, last := path.Split(r.URL.Path); r.Method == http.MethodPatch && last == "approval" {
 			go a.Put(`{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: ` +
@@ -30,7 +30,7 @@ func decides(a *kubefake.API, status string) {
 func TestUserCertificate(t *testing.T) {
 	a, env, api := withAPI(t)
 	u := kubeapi.UserCertificate{API: api, Request: []byte("the request"), TTL: time.Hour}
-	decides(a, `{certificate: `+base64.StdEncoding.EncodeToString([]byte("the certificate"))+`}`)
+	respondWithStatus(a, `{certificate: `+base64.StdEncoding.EncodeToString([]byte("the certificate"))+`}`)
 	certificate, err := u.Issue(t.Context(), env)
 	if err != nil || string(certificate) != "the certificate" {
 		t.Fatalf("got %q, %v", certificate, err)
@@ -50,7 +50,7 @@ func TestUserCertificate(t *testing.T) {
 func TestUserCertificateThatIsNotSigned(t *testing.T) {
 	a, env, api := withAPI(t)
 	u := kubeapi.UserCertificate{API: api, Request: []byte("the request"), TTL: time.Hour}
-	decides(a, `{conditions: [{type: Failed, status: "True", reason: SignerValidationFailure, message: refused}]}`)
+	respondWithStatus(a, `{conditions: [{type: Failed, status: "True", reason: SignerValidationFailure, message: refused}]}`)
 	if _, err := u.Issue(t.Context(), env); err == nil ||
 		!strings.Contains(err.Error(), "SignerValidationFailure: refused") {
 		t.Errorf("got %v", err)

@@ -63,7 +63,7 @@ type host struct {
 // declared returns the mounts in fstab and in unit files. Entries with noauto and disabled units count, because systemd
 // mounts them for a service that requires their directory.
 func (h host) declared() ([]facts.DeclaredMount, error) {
-	fstab, err := resource.ReadIfThere(h.env, facts.Fstab)
+	fstab, err := resource.ReadIfExists(h.env, facts.Fstab)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", facts.Fstab, err)
 	}

@@ -53,7 +53,7 @@ func (j *job) removeAccounts(ctx context.Context) error {
 			del = "groupdel"
 		}
 		if out, err := run(ctx, j.env, del, name); err != nil && out.Code != noSuchAccount {
-			j.env.Tell(fmt.Sprintf("cannot remove account %s: %v", name, err))
+			j.env.ReportProgress(fmt.Sprintf("cannot remove account %s: %v", name, err))
 		}
 	}
 	j.record.Users, j.record.Groups = nil, nil

@@ -29,10 +29,10 @@ func (j *job) installDebs(ctx context.Context) error {
 	var bundle *Source
 	own := without(j.missing(), j.Requested)
 	if err := j.aptInstall(ctx, own, bundle, noStart); err != nil {
-		return bundle.failed(own, err)
+		return bundle.wrapError(own, err)
 	}
 	names := j.missing()
-	return j.Source.failed(names, j.aptInstall(ctx, names, j.Source, systemPath))
+	return j.Source.wrapError(names, j.aptInstall(ctx, names, j.Source, systemPath))
 }
 
 // recoverDpkg completes an interrupted dpkg run, because apt refuses to work until then. Packages that Kubewright
@@ -43,15 +43,15 @@ func (j *job) recoverDpkg(ctx context.Context, programs string) error {
 	if _, err := configure.run(ctx, "--force-confdef", "--force-confold", "--configure", "-a"); isTransient(err) {
 		return err
 	}
-	if err := j.look(ctx); err != nil {
+	if err := j.refresh(ctx); err != nil {
 		return err
 	}
-	broken, err := j.removable(ctx, only(slices.Sorted(maps.Keys(j.record.Brought)),
-		func(name string) bool { return j.there[name].present() && !j.there[name].installed() }))
+	broken, err := j.removable(ctx, filter(slices.Sorted(maps.Keys(j.record.Brought)),
+		func(name string) bool { return j.states[name].present() && !j.states[name].installed() }))
 	if err != nil || len(broken) == 0 {
 		return err
 	}
-	return errors.Join(j.db.remove(ctx, broken, nil), j.look(ctx))
+	return errors.Join(j.db.remove(ctx, broken, nil), j.refresh(ctx))
 }
 
 // aptGet returns an apt-get that uses the machine's package sources. It keeps its list of automatically installed
@@ -91,7 +91,7 @@ func simulate(ctx context.Context, apt program, names ...string) (transaction, e
 	}
 	out, err := apt.run(ctx, append([]string{"install", "--simulate"}, names...)...)
 	if err != nil && update.Stderr != "" {
-		err = fmt.Errorf("%w (apt-get update: %s)", err, complaint(update))
+		err = fmt.Errorf("%w (apt-get update: %s)", err, failureReason(update))
 	}
 	return parseApt(out.Stdout), err
 }
@@ -101,10 +101,10 @@ func parseApt(out string) (t transaction) {
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
 		case len(f) < 2:
-		case f[0] == "Inst" || f[0] == "Conf" && !slices.Contains(t.comes, withoutArch(f[1])):
-			t.comes = append(t.comes, withoutArch(f[1]))
+		case f[0] == "Inst" || f[0] == "Conf" && !slices.Contains(t.installs, withoutArch(f[1])):
+			t.installs = append(t.installs, withoutArch(f[1]))
 		case f[0] == "Remv" || f[0] == "Purg":
-			t.goes = append(t.goes, withoutArch(f[1]))
+			t.removals = append(t.removals, withoutArch(f[1]))
 		}
 	}
 	return t
@@ -122,22 +122,22 @@ func (j *job) aptInstall(ctx context.Context, names []string, s *Source, program
 	if err != nil {
 		return err
 	}
-	takers := j.takers(names)
+	takers := j.replacements(names)
 	if err := j.admit(names, t, slices.Collect(maps.Keys(takers))); err != nil {
 		return err
 	}
 	apt.args = slices.Concat(apt.args, []string{"install"}, names)
 	if s == nil {
-		err = j.fetch(ctx, t.comes)
-	} else if len(t.goes) > 0 { // download the replacements before removing anything
+		err = j.fetch(ctx, t.installs)
+	} else if len(t.removals) > 0 { // download the replacements before removing anything
 		_, err = apt.run(ctx, "--download-only")
 	}
 	if err != nil {
 		return err
 	}
-	if err := j.replace(ctx, t.goes, takers); err != nil {
+	if err := j.replace(ctx, t.removals, takers); err != nil {
 		return err
 	}
 	_, err = apt.run(ctx, "--no-remove")
-	return errors.Join(err, j.look(ctx))
+	return errors.Join(err, j.refresh(ctx))
 }

@@ -83,12 +83,12 @@ func (j *job) fetch(ctx context.Context, names []string) error {
 			size += packed
 		}
 	}
-	if err := cmp.Or(resource.NeedRoom(j.env, "/usr", size+installed, "installing packages"),
-		resource.NeedRoom(j.env, j.Dir, size, "fetching packages")); err != nil {
+	if err := cmp.Or(resource.RequireDiskSpace(j.env, "/usr", size+installed, "installing packages"),
+		resource.RequireDiskSpace(j.env, j.Dir, size, "fetching packages")); err != nil {
 		return err
 	}
 	for i, file := range slices.Sorted(maps.Keys(digests)) {
-		j.env.Tell(fmt.Sprintf("package %s: %d of %d", path.Base(file), i+1, len(digests)))
+		j.env.ReportProgress(fmt.Sprintf("package %s: %d of %d", path.Base(file), i+1, len(digests)))
 		r, err := j.env.Blob(ctx, digests[file])
 		if err == nil {
 			err = errors.Join(j.env.Files.Write(file, resource.Attributes{Mode: 0o644}, resource.Interruptible(ctx, r)),

@@ -18,7 +18,7 @@ type database interface {
 	remove(ctx context.Context, names, purge []string) error
 }
 
-func databaseOf(manager string, env *resource.Env) database {
+func newDatabase(manager string, env *resource.Env) database {
 	if manager == "dnf" || manager == "zypper" {
 		return rpm{env}
 	}

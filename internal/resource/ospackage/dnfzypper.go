@@ -28,11 +28,11 @@ func (j *job) installRPMs(ctx context.Context) error {
 		t, err = install(ctx, names)
 	}
 	// Trust the key only for this installation, whether or not it succeeded.
-	if err := cmp.Or(err, j.remove(ctx, only(j.unasked(), isKey))); err != nil {
-		return j.Source.failed(names, err)
+	if err := cmp.Or(err, j.remove(ctx, filter(j.leftovers(), isKey))); err != nil {
+		return j.Source.wrapError(names, err)
 	}
 	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now.
-	came := only(t.comes, func(name string) bool { return !j.there[name].present() })
+	came := filter(t.installs, func(name string) bool { return !j.states[name].present() })
 	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, came...)...)
 	return errors.Join(err, eachEnabled(ctx, j.env, out.Stdout, ".socket", j.env.Systemd.Start))
 }
@@ -51,8 +51,8 @@ func (j *job) writeRepo(ctx context.Context) error {
 	_, failed := run(ctx, j.env, "rpm", "--import", j.sourceFile(keyFile))
 	now, err := j.db.list(ctx)
 	for name := range now {
-		if isKey(name) && !j.there[name].present() {
-			j.record.Brought[name], j.there[name] = false, now[name]
+		if isKey(name) && !j.states[name].present() {
+			j.record.Brought[name], j.states[name] = false, now[name]
 		}
 	}
 	return errors.Join(failed, err, j.save())
@@ -85,16 +85,16 @@ func parseDnf(out string) (t transaction) {
 		switch f := strings.Fields(line); {
 		case len(f) == 0:
 		case line[0] != ' ':
-			section = map[string]*[]string{"Installing": &t.comes, "Upgrading": &t.comes, "Downgrading": &t.comes,
-				"Removing": &t.goes}[strings.TrimSuffix(f[0], ":")]
+			section = map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs, "Downgrading": &t.installs,
+				"Removing": &t.removals}[strings.TrimSuffix(f[0], ":")]
 		case section == nil:
 		case line[1] != ' ':
 			*section = append(*section, f[0])
 		case f[0] == "replacing" && len(f) > 1:
-			t.goes = append(t.goes, strings.TrimSuffix(f[1], path.Ext(f[1]))) // NAME.ARCH
+			t.removals = append(t.removals, strings.TrimSuffix(f[1], path.Ext(f[1]))) // NAME.ARCH
 		}
 	}
-	t.goes = without(t.goes, t.comes)
+	t.removals = without(t.removals, t.installs)
 	return t
 }
 
@@ -133,11 +133,11 @@ func parseZypper(out string) (t transaction, err error) {
 	err = xml.Unmarshal([]byte(out), &said)
 	for _, s := range said.Comes {
 		if s.Type == "package" {
-			t.comes = append(t.comes, s.Name)
+			t.installs = append(t.installs, s.Name)
 		}
 	}
 	for _, s := range said.Goes {
-		t.goes = append(t.goes, s.Name)
+		t.removals = append(t.removals, s.Name)
 	}
 	return t, err
 }

@@ -20,10 +20,10 @@ type job struct {
 	env    *resource.Env
 	db     database
 	record record
-	there  map[string]packageState
+	states map[string]packageState
 }
 
-func (p Packages) begin(ctx context.Context, env *resource.Env) (*job, error) {
+func (p Packages) newJob(ctx context.Context, env *resource.Env) (*job, error) {
 	if !path.IsAbs(p.Dir) || path.Clean(p.Dir) == "/" {
 		return nil, fmt.Errorf("packages: invalid repository directory %q", p.Dir)
 	}
@@ -37,12 +37,12 @@ func (p Packages) begin(ctx context.Context, env *resource.Env) (*job, error) {
 	if r.Replaced == nil {
 		r.Replaced = map[string]replacedPackage{}
 	}
-	j := &job{Packages: p, env: env, db: databaseOf(p.Manager, env), record: r}
-	return j, j.look(ctx)
+	j := &job{Packages: p, env: env, db: newDatabase(p.Manager, env), record: r}
+	return j, j.refresh(ctx)
 }
 
-func (j *job) look(ctx context.Context) (err error) {
-	j.there, err = j.db.list(ctx)
+func (j *job) refresh(ctx context.Context) (err error) {
+	j.states, err = j.db.list(ctx)
 	return err
 }
 
@@ -61,7 +61,7 @@ func (j *job) converge(ctx context.Context) error {
 	if err := errors.Join(install(ctx), j.settle(ctx)); err != nil {
 		return err
 	}
-	if err := j.remove(ctx, j.unasked()); err != nil {
+	if err := j.remove(ctx, j.leftovers()); err != nil {
 		return err
 	}
 	if err := j.settle(ctx); err != nil {
@@ -81,55 +81,55 @@ func (j *job) converge(ctx context.Context) error {
 // settle drops packages from the record that were never installed or have been removed. If they are installed later,
 // they are not Kubewright's.
 func (j *job) settle(ctx context.Context) error {
-	if err := errors.Join(j.look(ctx), j.settleAccounts()); err != nil {
+	if err := errors.Join(j.refresh(ctx), j.settleAccounts()); err != nil {
 		return err
 	}
-	maps.DeleteFunc(j.record.Brought, func(name string, had bool) bool { return !j.there[name].remains(had) })
+	maps.DeleteFunc(j.record.Brought, func(name string, had bool) bool { return !j.states[name].remains(had) })
 	return j.save()
 }
 
 func (j *job) missing() []string {
-	return only(j.Names, func(name string) bool { return !j.there[name].installed() })
+	return filter(j.Names, func(name string) bool { return !j.states[name].installed() })
 }
 
 // transaction lists the packages that a package manager would install and remove. A package to install may already
 // exist in another version.
-type transaction struct{ comes, goes []string }
+type transaction struct{ installs, removals []string }
 
 // admit rejects a transaction that would remove packages other than those in mayGo and Kubewright's own leftovers.
 // Otherwise it records the packages that the transaction installs.
 func (j *job) admit(names []string, t transaction, mayGo []string) error {
-	if others := without(t.goes, slices.Concat(mayGo, j.unasked())); len(others) > 0 {
+	if others := without(t.removals, slices.Concat(mayGo, j.leftovers())); len(others) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
 			"installing %s would remove %s from this machine; remove the conflicting packages yourself if they are "+
 				"not needed, or remove the setting that needs the new packages from the cluster file",
 			strings.Join(names, ", "), strings.Join(others, ", "))}
 	}
 	// A virtual package name would never count as installed.
-	if virtual := without(names, t.comes); len(virtual) > 0 {
+	if virtual := without(names, t.installs); len(virtual) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
 			"there is no package named %s (%s would install %s); use the real package name in hostPreparation",
-			strings.Join(virtual, ", "), j.ID().Name, cmp.Or(strings.Join(t.comes, ", "), "nothing"))}
+			strings.Join(virtual, ", "), j.ID().Name, cmp.Or(strings.Join(t.installs, ", "), "nothing"))}
 	}
-	for _, name := range t.comes {
-		if _, known := j.record.Brought[name]; !known && !j.there[name].present() {
-			j.record.Brought[name] = j.there[name].status != ""
+	for _, name := range t.installs {
+		if _, known := j.record.Brought[name]; !known && !j.states[name].present() {
+			j.record.Brought[name] = j.states[name].status != ""
 		}
 	}
-	j.env.Tell(fmt.Sprintf("installing %d packages", len(t.comes)))
+	j.env.ReportProgress(fmt.Sprintf("installing %d packages", len(t.installs)))
 	return j.save()
 }
 
 // leftovers returns, sorted, the packages that Kubewright installed, that still remain, and that are not in Names.
-func (j *job) unasked() []string {
-	return only(without(slices.Sorted(maps.Keys(j.record.Brought)), j.Names),
-		func(name string) bool { return j.there[name].remains(j.record.Brought[name]) })
+func (j *job) leftovers() []string {
+	return filter(without(slices.Sorted(maps.Keys(j.record.Brought)), j.Names),
+		func(name string) bool { return j.states[name].remains(j.record.Brought[name]) })
 }
 
 // removable returns those of the named packages that can be removed together. A package that must stay can in turn keep
 // others installed.
 func (j *job) removable(ctx context.Context, names []string) ([]string, error) {
-	names = only(names, func(name string) bool { return !j.there[name].pinned })
+	names = filter(names, func(name string) bool { return !j.states[name].pinned })
 	for len(names) > 0 {
 		refused, err := j.db.refuses(ctx, names)
 		if err != nil || len(refused) == 0 {
@@ -147,6 +147,6 @@ func (j *job) remove(ctx context.Context, names []string) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	j.env.Tell("removing " + strings.Join(names, ", "))
-	return j.db.remove(ctx, names, only(names, func(name string) bool { return !j.record.Brought[name] }))
+	j.env.ReportProgress("removing " + strings.Join(names, ", "))
+	return j.db.remove(ctx, names, filter(names, func(name string) bool { return !j.record.Brought[name] }))
 }

@@ -52,43 +52,43 @@ func (p Packages) ID() resource.ID {
 
 // Keys, or key prefixes, of the observed values other than package versions.
 const (
-	inPlace    = "in place of "    // the value is the entry of Names that replaces the package
-	unwanted   = "not asked for: " // a package to remove
-	due        = "to come back: "  // a package to reinstall; the value is its replacement
-	unfinished = "last change"
+	replacedPrefix  = "in place of "    // the value is the entry of Names that replaces the package
+	unwantedPrefix  = "not asked for: " // a package to remove
+	reinstallPrefix = "to come back: "  // a package to reinstall; the value is its replacement
+	unfinished      = "last change"
 )
 
 // Observe returns the version of each installed package, the packages to remove or reinstall, and whether an Apply was
 // interrupted. It does not contact any package source.
 func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	j, err := p.begin(ctx, env)
+	j, err := p.newJob(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, name := range p.Names {
-		if is := j.there[name]; is.installed() {
+		if is := j.states[name]; is.installed() {
 			o.State, o.Values[name] = resource.Present, is.version
 			continue
 		}
 		for _, other := range p.Replace[name] {
-			if j.there[other].installed() {
-				o.Values[inPlace+other] = name
+			if j.states[other].installed() {
+				o.Values[replacedPrefix+other] = name
 			}
 		}
 	}
 	var goes []string
 	if !j.record.prunedFor(p.Names) {
-		if goes, err = j.removable(ctx, j.unasked()); err != nil {
+		if goes, err = j.removable(ctx, j.leftovers()); err != nil {
 			return resource.Observed{}, err
 		}
 	}
 	for _, name := range goes {
-		o.Values[unwanted+name] = j.there[name].status
+		o.Values[unwantedPrefix+name] = j.states[name].status
 	}
-	for _, name := range j.due(goes) {
-		if !j.there[name].installed() {
-			o.Values[due+name] = cmp.Or(j.record.Replaced[name].By, "what took its place")
+	for _, name := range j.dueForReinstall(goes) {
+		if !j.states[name].installed() {
+			o.Values[reinstallPrefix+name] = cmp.Or(j.record.Replaced[name].By, "what took its place")
 		}
 	}
 	if j.record.Unfinished || j.record.Before != nil {
@@ -109,11 +109,11 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
-		if name, ok := strings.CutPrefix(key, inPlace); ok {
+		if name, ok := strings.CutPrefix(key, replacedPrefix); ok {
 			add(name, "installed", "removed", o.Value(key)+" replaces it")
-		} else if name, ok := strings.CutPrefix(key, unwanted); ok {
+		} else if name, ok := strings.CutPrefix(key, unwantedPrefix); ok {
 			add(name, o.Value(key), "removed", "no longer needed")
-		} else if name, ok := strings.CutPrefix(key, due); ok {
+		} else if name, ok := strings.CutPrefix(key, reinstallPrefix); ok {
 			add(name, "removed", "installed", o.Value(key)+" is removed")
 		}
 	}
@@ -126,7 +126,7 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 // Apply installs the missing packages, removes those that are no longer needed, and reinstalls the packages that those
 // had replaced.
 func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	j, err := p.begin(ctx, env)
+	j, err := p.newJob(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -137,13 +137,13 @@ func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 // packages that they replaced.
 func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	p.Names = nil
-	j, err := p.begin(ctx, env)
+	j, err := p.newJob(ctx, env)
 	if err != nil {
 		return err
 	}
 	// Retry here, because a reset is not retried the way steps are. The timeout limits only the waiting; it must not
 	// kill a package manager.
-	_, interrupted := resource.Patiently(ctx, env, 2*time.Second, 10*time.Minute,
+	_, interrupted := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
 		func(context.Context) (string, error) {
 			if err = j.converge(ctx); isTransient(err) {
 				return err.Error(), nil
@@ -153,8 +153,8 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err := cmp.Or(interrupted, err); err != nil {
 		return err
 	}
-	if stay := j.unasked(); len(stay) > 0 {
-		env.Tell("keeping packages that others now depend on: " + strings.Join(stay, ", "))
+	if stay := j.leftovers(); len(stay) > 0 {
+		env.ReportProgress("keeping packages that others now depend on: " + strings.Join(stay, ", "))
 	}
 	return errors.Join(env.Files.RemoveAll(p.Dir), env.Files.RemoveAll(replacedDir),
 		env.Files.Remove(p.recordFile().Path))

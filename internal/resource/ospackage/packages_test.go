@@ -17,7 +17,7 @@ import (
 const testDir = "/var/lib/kubewright/packages"
 
 func TestWhatManagersSay(t *testing.T) {
-	want := transaction{comes: []string{"new", "a-long-name", "tar"}, goes: []string{"old3.9"}}
+	want := transaction{installs: []string{"new", "a-long-name", "tar"}, removals: []string{"old3.9"}}
 	for manager, got := range map[string]transaction{
 		"apt": parseApt(`Reading package lists...
 Remv old3.9 [1]

@@ -26,7 +26,7 @@ var noQuestions = []string{
 }
 
 // lockMessages lists the phrases with which apt, dpkg, rpm, dnf and zypper report a lock held by another process.
-var locked = []string{"Could not get lock", "locked by another", "was locked by", "create transaction lock",
+var lockMessages = []string{"Could not get lock", "locked by another", "was locked by", "create transaction lock",
 	"already locked by", "Failed to obtain rpm transaction lock", "System management is locked"}
 
 // run runs the command and returns its output, even if it failed. A held lock is a transient error, so the step is
@@ -42,12 +42,12 @@ func (p program) run(ctx context.Context, args ...string) (resource.Output, erro
 		return out, nil
 	}
 	for line := range strings.Lines(out.Stderr + out.Stdout) {
-		if slices.ContainsFunc(locked, func(s string) bool { return strings.Contains(line, s) }) {
+		if slices.ContainsFunc(lockMessages, func(s string) bool { return strings.Contains(line, s) }) {
 			return out, resource.TransientError{Err: fmt.Errorf("another process%s holds the package manager lock: %s",
 				lockHolder(p.env, line), strings.TrimSpace(line))}
 		}
 	}
-	return out, fmt.Errorf("%s: %s", p.name, complaint(out))
+	return out, fmt.Errorf("%s: %s", p.name, failureReason(out))
 }
 
 func run(ctx context.Context, env *resource.Env, name string, args ...string) (resource.Output, error) {
@@ -58,7 +58,7 @@ func isTransient(err error) bool { return errors.As(err, &resource.TransientErro
 
 // failureReason summarizes in one line why a command failed. It includes standard output, where conflicts and failed
 // scripts are reported.
-func complaint(out resource.Output) string {
+func failureReason(out resource.Output) string {
 	const most = 800
 	said := ""
 	for line := range strings.Lines(out.Stdout) {

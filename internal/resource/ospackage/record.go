@@ -50,17 +50,17 @@ func Brought(ctx context.Context, env *resource.Env) ([]string, error) {
 			return nil, err
 		}
 		if names := slices.Sorted(maps.Keys(r.Brought)); len(names) > 0 {
-			there, err := databaseOf(manager, env).list(ctx)
-			return only(names, func(name string) bool { return there[name].installed() }), err
+			there, err := newDatabase(manager, env).list(ctx)
+			return filter(names, func(name string) bool { return there[name].installed() }), err
 		}
 	}
 	return nil, nil
 }
 
-func only(names []string, keep func(string) bool) []string {
+func filter(names []string, keep func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !keep(name) })
 }
 
 func without(names, others []string) []string {
-	return only(names, func(name string) bool { return !slices.Contains(others, name) })
+	return filter(names, func(name string) bool { return !slices.Contains(others, name) })
 }

@@ -26,7 +26,7 @@ type replacedPackage struct {
 const replacedDir = resource.Dir + "/replaced"
 
 // replacements maps each package that one of names may replace to that name.
-func (p Packages) takers(names []string) map[string]string {
+func (p Packages) replacements(names []string) map[string]string {
 	by := map[string]string{}
 	for _, name := range names {
 		for _, other := range p.Replace[name] {
@@ -43,28 +43,28 @@ func (j *job) replace(ctx context.Context, goes []string, takers map[string]stri
 	if len(goes) == 0 {
 		return nil
 	}
-	for _, name := range without(goes, j.unasked()) {
+	for _, name := range without(goes, j.leftovers()) {
 		auto, err := run(ctx, j.env, "apt-mark", "showauto", name)
 		if err != nil {
 			return err
 		}
-		j.record.Replaced[name] = replacedPackage{j.there[name].version, auto.Stdout != "", takers[name]}
+		j.record.Replaced[name] = replacedPackage{j.states[name].version, auto.Stdout != "", takers[name]}
 	}
 	if err := j.save(); err != nil {
 		return err
 	}
-	j.env.Tell("removing " + strings.Join(goes, ", "))
+	j.env.ReportProgress("removing " + strings.Join(goes, ", "))
 	_, err := dpkg{j.env}.removal("--force-depends", "--remove").run(ctx, goes...)
 	return err
 }
 
 // dueForReinstall returns the replaced packages whose replacement is gone, or will be once the packages in goes are
 // removed.
-func (j *job) due(goes []string) []string {
-	return only(slices.Sorted(maps.Keys(j.record.Replaced)), func(name string) bool {
+func (j *job) dueForReinstall(goes []string) []string {
+	return filter(slices.Sorted(maps.Keys(j.record.Replaced)), func(name string) bool {
 		by := j.record.Replaced[name].By
-		return j.takers(j.Names)[name] == "" && !slices.Contains(j.Names, by) &&
-			(!j.there[by].present() || slices.Contains(goes, by))
+		return j.replacements(j.Names)[name] == "" && !slices.Contains(j.Names, by) &&
+			(!j.states[by].present() || slices.Contains(goes, by))
 	})
 }
 
@@ -72,7 +72,7 @@ func (j *job) due(goes []string) []string {
 // nothing provides its function any more. The error is returned only once, so that a host without package sources can
 // still be reset.
 func (j *job) restore(ctx context.Context) error {
-	for _, name := range j.due(nil) {
+	for _, name := range j.dueForReinstall(nil) {
 		file := path.Join(replacedDir, name+".deb")
 		back, err := j.reinstall(ctx, name, file)
 		if back && j.record.Replaced[name].Auto {
@@ -87,7 +87,7 @@ func (j *job) restore(ctx context.Context) error {
 				"run this command again; it will continue with or without the package", name, err), j.save())
 		}
 		if !back {
-			j.env.Tell("not reinstalling package " + name + ": another package has replaced it")
+			j.env.ReportProgress("not reinstalling package " + name + ": another package has replaced it")
 		}
 		if err := errors.Join(j.save(), j.env.Files.Remove(file)); err != nil {
 			return err
@@ -99,10 +99,10 @@ func (j *job) restore(ctx context.Context) error {
 // reinstall installs a package from its stored file if there is one, and otherwise from the machine's sources. It
 // returns false and no error if the package conflicts with an installed one.
 func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err error) {
-	if j.there[name].installed() {
+	if j.states[name].installed() {
 		return true, nil
 	}
-	j.env.Tell("restoring " + name)
+	j.env.ReportProgress("restoring " + name)
 	if _, err := j.env.Files.Stat(file); err == nil {
 		out, err := run(ctx, j.env, "dpkg", "--force-confdef", "--force-confold", "--install", file)
 		if strings.Contains(out.Stderr, "conflicting packages - not installing") {
@@ -117,7 +117,7 @@ func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err 
 		}
 	}
 	apt := j.aptGet(systemPath)
-	if t, err := simulate(ctx, apt, name); err != nil || len(t.goes) > 0 {
+	if t, err := simulate(ctx, apt, name); err != nil || len(t.removals) > 0 {
 		return false, err
 	}
 	_, err = apt.run(ctx, "install", "--no-remove", name)

@@ -41,7 +41,7 @@ func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
 	out, _ = run(ctx, r.env, "rpm",
 		append([]string{"--query", "--queryformat", `%{NAME}\n`, "--whatprovides"}, needed...)...)
 	providers := strings.Split(out.Stdout, "\n")
-	if refused := only(names, func(name string) bool { return slices.Contains(providers, name) }); len(refused) > 0 {
+	if refused := filter(names, func(name string) bool { return slices.Contains(providers, name) }); len(refused) > 0 {
 		return refused, nil
 	}
 	return nil, failed

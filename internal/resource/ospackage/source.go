@@ -28,7 +28,7 @@ func (j *job) writeSource(name, text string) error {
 }
 
 // wrapError adds the package names, the source and a hint to an installation error.
-func (s *Source) failed(names []string, err error) error {
+func (s *Source) wrapError(names []string, err error) error {
 	if err == nil || isTransient(err) || errors.As(err, &resource.BlockedError{}) {
 		return err
 	}

@@ -148,8 +148,8 @@ func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource
 	for _, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
 			s.cycle(t)
-			s.cutOff(t)
-			s.travel(t, decode)
+			s.interrupt(t)
+			s.roundTrip(t, decode)
 		})
 	}
 }
@@ -210,7 +210,7 @@ func (s Scenario) cycle(t *testing.T) {
 }
 
 // interrupt makes Apply and Undo fail at each operation in turn, and checks that running them again succeeds.
-func (s Scenario) cutOff(t *testing.T) {
+func (s Scenario) interrupt(t *testing.T) {
 	t.Helper()
 	cut := errors.New("interrupted")
 	for point := 0; len(s.Changes) > 0; point++ {
@@ -249,7 +249,7 @@ func (s Scenario) cutOff(t *testing.T) {
 }
 
 // roundTrip checks that the resource survives encoding and decoding.
-func (s Scenario) travel(t *testing.T, decode func(resource.Encoded) (resource.Resource, error)) {
+func (s Scenario) roundTrip(t *testing.T, decode func(resource.Encoded) (resource.Resource, error)) {
 	t.Helper()
 	e, err := resource.Encode(s.Resource)
 	if err != nil {

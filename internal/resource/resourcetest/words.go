@@ -11,7 +11,7 @@ import (
 )
 
 // FormatChanges formats changes as they are shown to users, one per line.
-func InWords(changes []resource.Change) string {
+func FormatChanges(changes []resource.Change) string {
 	var lines []string
 	for _, c := range changes {
 		lines = append(lines, c.String())
@@ -23,7 +23,7 @@ func InWords(changes []resource.Change) string {
 }
 
 // WriteFile writes a file that only root can read.
-func Lay(t *testing.T, env *resource.Env, path, content string) {
+func WriteFile(t *testing.T, env *resource.Env, path, content string) {
 	t.Helper()
 	if err := env.Files.Write(path, resource.Attributes{Mode: 0o600}, strings.NewReader(content)); err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func Sandbox(id, namespace, name string) *cri.PodSandbox {
 }
 
 // RunningContainer returns a running container in the given sandbox.
-func Runs(id, pod string) *cri.Container {
+func RunningContainer(id, pod string) *cri.Container {
 	return &cri.Container{
 		Id: id, PodSandboxId: pod, State: cri.ContainerState_CONTAINER_RUNNING,
 		Metadata: &cri.ContainerMetadata{Name: id},

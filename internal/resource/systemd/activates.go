@@ -39,7 +39,7 @@ func (p Activates) Check(ctx context.Context, env *resource.Env) (string, error)
 		return "", nil
 	}
 	why := "the last run of " + p.service() + " failed"
-	if said := Said(ctx, env.Systemd, p.service()); len(said) > 0 {
+	if said := FailureLog(ctx, env.Systemd, p.service()); len(said) > 0 {
 		why += ": " + said[len(said)-1]
 	}
 	return why, nil

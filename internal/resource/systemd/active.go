@@ -45,7 +45,7 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 	case s.Code != 0:
 		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
 	}
-	if said := Said(ctx, env.Systemd, p.Name); len(said) > 0 {
+	if said := FailureLog(ctx, env.Systemd, p.Name); len(said) > 0 {
 		why += ": " + strings.Join(said, " | ")
 	}
 	return why, nil
@@ -53,14 +53,14 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 
 // FailureLog returns the lines at the end of a unit's log that explain why it exited. It returns nil if the log is
 // unreadable.
-func Said(ctx context.Context, s interface {
+func FailureLog(ctx context.Context, s interface {
 	Log(ctx context.Context, name string, lines int) ([]string, error)
 }, name string) []string {
 	lines, err := s.Log(ctx, name, resource.LastLines)
 	if err != nil {
 		return nil
 	}
-	return resource.Telling(lines)
+	return resource.RelevantLines(lines)
 }
 
 // CrashPause is the delay before the kubelet restarts a container after its first crash, and before systemd restarts

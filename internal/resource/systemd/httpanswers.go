@@ -36,9 +36,9 @@ type HTTPAnswers struct {
 
 const (
 	// httpTimeout is how long a server may take to respond. A healthy server needs a fraction of it.
-	httpTime = 3 * time.Second
+	httpTimeout = 3 * time.Second
 	// maxHealthBody is the number of bytes read from a health response. An API server sends about 3 KB.
-	maxSaid = 64 << 10
+	maxHealthBody = 64 << 10
 )
 
 // ID identifies the check by the server's name.
@@ -58,7 +58,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, erro
 			return "", fmt.Errorf("cannot check %s: %w", p.Name, err)
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, httpTime)
+	limited, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
 	if err != nil {
@@ -69,7 +69,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, erro
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s did not respond within %v", p.Name, httpTime), nil
+		return fmt.Sprintf("%s did not respond within %v", p.Name, httpTimeout), nil
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
@@ -80,7 +80,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, erro
 	if answer.StatusCode == http.StatusOK {
 		return "", nil
 	}
-	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxSaid)) // on error, report only the status
+	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealthBody)) // on error, report only the status
 	return p.Name + ": " + kube.Unhealthy(answer.Status, said), nil
 }
 

@@ -35,7 +35,7 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil && !l.conn.Connected() {
-		l.end()
+		l.disconnect()
 	}
 	if l.conn == nil {
 		// The connection outlives the call that opened it, but that call's cancellation must still abort the dial.
@@ -71,13 +71,13 @@ func (l *Local) release() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.users == 0 {
-			l.end()
+			l.disconnect()
 		}
 	})
 }
 
 // disconnect closes the connection, if there is one. The caller must hold l.mu.
-func (l *Local) end() {
+func (l *Local) disconnect() {
 	if l.conn != nil {
 		l.conn.Close()
 		l.conn = nil
@@ -91,7 +91,7 @@ func (l *Local) Close() {
 	if l.idle != nil {
 		l.idle.Stop()
 	}
-	l.end()
+	l.disconnect()
 }
 
 // Unit returns the state of a unit. It fetches all properties in one call, because fetching only the needed ones takes
@@ -254,15 +254,15 @@ func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) err
 		if result == "done" || result == "skipped" {
 			return nil
 		}
-		return fmt.Errorf("%s %s: the job finished with result %q%s", doing, name, result, l.said(ctx, name))
+		return fmt.Errorf("%s %s: the job finished with result %q%s", doing, name, result, l.logSuffix(ctx, name))
 	case <-ctx.Done():
-		return fmt.Errorf("%s %s: %w%s", doing, name, ctx.Err(), l.said(context.WithoutCancel(ctx), name))
+		return fmt.Errorf("%s %s: %w%s", doing, name, ctx.Err(), l.logSuffix(context.WithoutCancel(ctx), name))
 	}
 }
 
 // logSuffix returns a unit's last log lines, or a hint where to find them, for the end of an error message.
-func (l *Local) said(ctx context.Context, name string) string {
-	lines := Said(ctx, l, name)
+func (l *Local) logSuffix(ctx context.Context, name string) string {
+	lines := FailureLog(ctx, l, name)
 	if len(lines) == 0 {
 		return "; see \"journalctl -u " + name + "\""
 	}
@@ -271,7 +271,7 @@ func (l *Local) said(ctx context.Context, name string) string {
 
 // Enable makes a unit start at boot.
 func (l *Local) Enable(ctx context.Context, name string) error {
-	return l.files(ctx, "enabling", name, func(conn *dbus.Conn) error {
+	return l.changeUnitFiles(ctx, "enabling", name, func(conn *dbus.Conn) error {
 		_, _, err := conn.EnableUnitFilesContext(ctx, []string{name}, false, true)
 		return err
 	})
@@ -279,7 +279,7 @@ func (l *Local) Enable(ctx context.Context, name string) error {
 
 // Disable is the reverse of Enable.
 func (l *Local) Disable(ctx context.Context, name string) error {
-	return l.files(ctx, "disabling", name, func(conn *dbus.Conn) error {
+	return l.changeUnitFiles(ctx, "disabling", name, func(conn *dbus.Conn) error {
 		_, err := conn.DisableUnitFilesContext(ctx, []string{name}, false)
 		return err
 	})
@@ -287,7 +287,7 @@ func (l *Local) Disable(ctx context.Context, name string) error {
 
 // Mask prevents a unit from being started. It fails if the unit's file is in /etc/systemd/system.
 func (l *Local) Mask(ctx context.Context, name string) error {
-	return l.files(ctx, "masking", name, func(conn *dbus.Conn) error {
+	return l.changeUnitFiles(ctx, "masking", name, func(conn *dbus.Conn) error {
 		_, err := conn.MaskUnitFilesContext(ctx, []string{name}, false, false)
 		return err
 	})
@@ -295,14 +295,14 @@ func (l *Local) Mask(ctx context.Context, name string) error {
 
 // Unmask is the reverse of Mask.
 func (l *Local) Unmask(ctx context.Context, name string) error {
-	return l.files(ctx, "unmasking", name, func(conn *dbus.Conn) error {
+	return l.changeUnitFiles(ctx, "unmasking", name, func(conn *dbus.Conn) error {
 		_, err := conn.UnmaskUnitFilesContext(ctx, []string{name}, false)
 		return err
 	})
 }
 
 // changeUnitFiles changes the symlinks that enable or mask units, and then reloads systemd.
-func (l *Local) files(ctx context.Context, doing, name string, change func(*dbus.Conn) error) error {
+func (l *Local) changeUnitFiles(ctx context.Context, doing, name string, change func(*dbus.Conn) error) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
 		return err

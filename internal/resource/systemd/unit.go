@@ -59,7 +59,7 @@ func running(o resource.Observed) bool { return resource.UnitState{Active: o.Val
 
 // enabledMatches reports whether the unit file state found satisfies want. A unit that cannot be enabled or disabled,
 // such as a static one, satisfies both.
-func enabledIs(found string, want bool) bool {
+func enabledMatches(found string, want bool) bool {
 	switch found {
 	case "enabled", "enabled-runtime":
 		return want
@@ -84,7 +84,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case u.Active && active != "active" && active != "reloading" && active != "refreshing":
 		changes = append(changes,
-			resource.Change{What: "active", Old: cmp.Or(stateIn(o, "active"), "none"), New: "active"})
+			resource.Change{What: "active", Old: cmp.Or(displayState(o, "active"), "none"), New: "active"})
 	case !u.Active && running(o):
 		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive",
 			Disturbs: active != "deactivating"})
@@ -92,15 +92,15 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	if enabled == "masked" && !on || u.Masked {
 		return changes
 	}
-	if !enabledIs(enabled, u.Enabled) {
-		changes = append(changes, resource.Change{What: "enabled", Old: cmp.Or(stateIn(o, "enabled"), "none"),
+	if !enabledMatches(enabled, u.Enabled) {
+		changes = append(changes, resource.Change{What: "enabled", Old: cmp.Or(displayState(o, "enabled"), "none"),
 			New: map[bool]string{true: "enabled", false: "disabled"}[u.Enabled]})
 	}
 	return changes
 }
 
 // displayState returns an observed value for display, or "absent" if the unit does not exist.
-func stateIn(o resource.Observed, name string) string {
+func displayState(o resource.Observed, name string) string {
 	if o.State == resource.Absent {
 		return "absent"
 	}
@@ -117,7 +117,7 @@ func (u Unit) TriggeredBy() []resource.ID {
 }
 
 // needsRestart reports whether changes to the given resources require a restart rather than a reload.
-func (u Unit) restarts(by []resource.ID) bool {
+func (u Unit) needsRestart(by []resource.ID) bool {
 	return slices.ContainsFunc(by, func(id resource.ID) bool { return !slices.Contains(u.ReloadOn, id) })
 }
 
@@ -142,12 +142,12 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	}
 	if len(changed) > 0 {
 		was := "restarted"
-		if !u.restarts(by) {
+		if !u.needsRestart(by) {
 			was = "reloaded"
 		}
 		why = append(why, "because "+strings.Join(changed, ", ")+" changed and the unit has not been "+was+" since")
 	}
-	if !u.restarts(by) {
+	if !u.needsRestart(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
 	var pods []string
@@ -175,7 +175,7 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 			return err
 		}
 	}
-	if u.restarts(by) {
+	if u.needsRestart(by) {
 		return u.set(ctx, env, func(ctx context.Context, _ string) error { return u.restart(ctx, env) })
 	}
 	return u.set(ctx, env, env.Systemd.Reload)
@@ -199,8 +199,8 @@ func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 	err := env.Systemd.Stop(ctx, u.Name)
 	for _, p := range u.EndFirst {
 		if err == nil {
-			env.Tell("stopping " + p.Name)
-			err = resource.EndStaticPod(ctx, env, p)
+			env.ReportProgress("stopping " + p.Name)
+			err = resource.StopStaticPod(ctx, env, p)
 		}
 	}
 	return errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), u.Name))
@@ -251,7 +251,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 		return fmt.Errorf("systemd unit %s not found; is the package that provides it installed?", u.Name)
 	}
 	// Enable or disable first, so that a reboot completes the change if this is interrupted.
-	if s.Load != "not-found" && !s.Masked() && !enabledIs(s.File, u.Enabled) {
+	if s.Load != "not-found" && !s.Masked() && !enabledMatches(s.File, u.Enabled) {
 		set := sd.Disable
 		if u.Enabled {
 			set = sd.Enable
@@ -319,7 +319,7 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 				return err
 			}
 		}
-		return u.forgetTimer(ctx, env, previous)
+		return u.cleanUpTimer(ctx, env, previous)
 	}
 	was := Unit{Name: u.Name, Active: previous.State == resource.Present && running(previous),
 		Masked: enabled == "masked"}
@@ -331,12 +331,12 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 	if err := was.set(ctx, env, nil); err != nil {
 		return err
 	}
-	return u.forgetTimer(ctx, env, previous)
+	return u.cleanUpTimer(ctx, env, previous)
 }
 
 // cleanUpTimer cleans up after a timer that was not running originally. It stops the timer's service, clears the
 // service's failed state, and deletes the timestamp of the last run.
-func (u Unit) forgetTimer(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+func (u Unit) cleanUpTimer(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	name, is := strings.CutSuffix(u.Name, ".timer")
 	if !is || running(previous) {
 		return nil
@@ -361,7 +361,7 @@ func (u Unit) WhyNot(ctx context.Context, env *resource.Env) string {
 	if err != nil || !u.Active || s.Active == "active" {
 		return ""
 	}
-	return strings.Join(Said(ctx, env.Systemd, u.Name), " | ")
+	return strings.Join(FailureLog(ctx, env.Systemd, u.Name), " | ")
 }
 
 // KubeletUnit is the conventional name of the kubelet's unit.

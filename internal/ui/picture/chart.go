@@ -115,7 +115,7 @@ func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, mid
 
 // drawHost returns a host's row and its height.
 func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (row, int) {
-	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: tellHost(h)}
+	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: hostTooltip(h)}
 	if failed(h) > 0 {
 		r.Class = "failed"
 	}
@@ -125,7 +125,7 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 			X1: percent(share(n.Begin, total)), X2: percent(share(n.Begin+n.Elapsed, total)), Y: y + barHeight/2,
 			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(n.Begin, n.Elapsed),
 				plan.DisplayName(n.Next.Step), why),
-			Label: label{Text: why, Class: widthClass(needs(textWidth(why), share(n.Elapsed, total)))},
+			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(n.Elapsed, total)))},
 		})
 	}
 	for _, at := range h.Lost {

@@ -31,7 +31,7 @@ func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 	late := func(h *run.HostTimeline) int64 { return int64(ended(h)) }
 	chosen := map[*run.HostTimeline]bool{}
 	choose := func(upTo int, by func(*run.HostTimeline) int64, least int64) {
-		for _, h := range most(hosts, by) {
+		for _, h := range sortDescending(hosts, by) {
 			if len(chosen) < upTo && by(h) >= least {
 				chosen[h] = true
 			}
@@ -47,11 +47,11 @@ func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 			thin = append(thin, h)
 		}
 	}
-	return full, most(most(thin, late), wrong)
+	return full, sortDescending(sortDescending(thin, late), wrong)
 }
 
 // sortDescending returns the hosts sorted by a key, highest first.
-func most(hosts []*run.HostTimeline, of func(*run.HostTimeline) int64) []*run.HostTimeline {
+func sortDescending(hosts []*run.HostTimeline, of func(*run.HostTimeline) int64) []*run.HostTimeline {
 	return slices.SortedStableFunc(slices.Values(hosts), func(a, b *run.HostTimeline) int {
 		return cmp.Compare(of(b), of(a))
 	})

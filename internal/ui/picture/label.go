@@ -24,7 +24,7 @@ const noRoom = math.MaxInt
 
 // requiredWidth returns the smallest of labelWidths at which the given fraction of the chart is at least the given
 // number of pixels wide, or noRoom.
-func needs(pixels, share float64) int {
+func requiredWidth(pixels, share float64) int {
 	if i := slices.IndexFunc(labelWidths, func(w int) bool { return pixels <= share*float64(w) }); i >= 0 {
 		return labelWidths[i]
 	}
@@ -45,9 +45,9 @@ func textWidth(text string) float64 { return 6.2*float64(len([]rune(text))) + 10
 // the free space after it, as fractions of the chart. Inside the bar, at least least pixels of the label must be
 // visible; to its right, taken pixels are used by another label.
 func place(text string, least, within, right, taken float64) label {
-	in, out := needs(textWidth(text), within), needs(textWidth(text)+taken, right)
+	in, out := requiredWidth(textWidth(text), within), requiredWidth(textWidth(text)+taken, right)
 	if out < in {
 		return label{text, true, widthClass(out)}
 	}
-	return label{text, false, widthClass(needs(min(textWidth(text), least), within))}
+	return label{text, false, widthClass(requiredWidth(min(textWidth(text), least), within))}
 }

@@ -68,7 +68,7 @@ const (
 )
 
 // pageData holds the values for the page template.
-type described struct {
+type pageData struct {
 	ID, What, Outcome, Elapsed, Began, Counts string
 	// Longest names the longest steps on the critical path.
 	Longest      string
@@ -106,13 +106,13 @@ type compared struct {
 	Typical, Longest, LongestHost string
 }
 
-func describe(id string, t *run.Timeline) described {
+func describe(id string, t *run.Timeline) pageData {
 	r := t.Report()
 	hosts := count(len(t.Hosts), "host")
 	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
 		hosts += fmt.Sprintf(", %d of them never reached", unmet)
 	}
-	d := described{
+	d := pageData{
 		ID: id, What: cmp.Or(r.What, "a run"), Outcome: r.Outcome, Elapsed: "after " + ui.Seconds(r.Elapsed),
 		Began:  r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
 		Failed: r.Outcome == "failed", Error: r.Error,
@@ -172,7 +172,7 @@ func skipped(t *run.Timeline) []string {
 		for _, s := range h.Skipped {
 			steps = append(steps, plan.DisplayName(s.Step))
 		}
-		line := h.Name + ": " + some(steps)
+		line := h.Name + ": " + listNames(steps)
 		if why := h.Skipped[0].Message; why != "" {
 			line += " (" + why + ")"
 		}
@@ -196,7 +196,7 @@ func failures(r run.Report) []failure {
 	var all []failure
 	for _, a := range order {
 		slices.SortFunc(hosts[a], compareNames)
-		where := some(hosts[a])
+		where := listNames(hosts[a])
 		if a.step != "" {
 			where += ": " + plan.DisplayName(a.step)
 		}
@@ -295,7 +295,7 @@ func compare(t *run.Timeline) []compared {
 }
 
 // listNames joins up to maxNames names and counts the rest.
-func some(names []string) string {
+func listNames(names []string) string {
 	if more := len(names) - maxNames; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
 	}

@@ -15,7 +15,7 @@ import (
 const connecting = "connecting"
 
 // tooltip returns the multi-line description shown when the pointer is over a span.
-func tell(s *run.Span) string {
+func tooltip(s *run.Span) string {
 	var lines []string
 	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
 	if s.Host == "" {
@@ -67,7 +67,7 @@ func tell(s *run.Span) string {
 }
 
 // hostTooltip returns the multi-line description shown when the pointer is over a host.
-func tellHost(h *run.HostTimeline) string {
+func hostTooltip(h *run.HostTimeline) string {
 	lines := []string{h.Name}
 	var slowest *run.Span
 	for _, s := range h.Steps {

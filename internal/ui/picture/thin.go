@@ -53,7 +53,7 @@ func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[
 	}
 	y += thinHead
 	for _, h := range hosts {
-		t.Rows = append(t.Rows, thinRow{Y: y, Tell: tellHost(h), Segments: segments(h, total)})
+		t.Rows = append(t.Rows, thinRow{Y: y, Tell: hostTooltip(h), Segments: segments(h, total)})
 		for _, s := range h.Steps {
 			if s.Critical > 0 {
 				middle[s] = y + thinHeight/2

@@ -95,7 +95,7 @@ func (s *screen) take(text string) int {
 }
 
 func (s *screen) put(r rune) {
-	n := ui.ColumnsOf(r)
+	n := ui.RuneWidth(r)
 	if n == 0 {
 		if row := s.rows[s.y]; s.x > 0 && s.x <= len(row) {
 			row[s.x-1].text += string(r)
@@ -176,7 +176,7 @@ func (s *screen) control(arguments string, command byte) {
 	}
 	switch command {
 	case 'm':
-		s.look(n)
+		s.setStyle(n)
 	case 'A':
 		s.y = max(0, s.y-steps)
 	case 'B':
@@ -230,7 +230,7 @@ func (s *screen) clear(command byte, what int) {
 var colors = [...]string{"black", "red", "green", "yellow", "blue", "magenta", "cyan", "white"}
 
 // setStyle applies the parameters of an SGR sequence. It ignores backgrounds, and indexed and RGB colors.
-func (s *screen) look(n []int) {
+func (s *screen) setStyle(n []int) {
 	if len(n) == 0 {
 		s.style = style{}
 	}

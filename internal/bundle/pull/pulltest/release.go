@@ -148,7 +148,7 @@ func (r repository) put(kind string, t types.MediaType, content []byte, tags ...
 
 func (r repository) manifest(t types.MediaType, m object, tags ...string) object {
 	m["schemaVersion"], m["mediaType"] = 2, t
-	return r.put("manifests", t, text(m), tags...)
+	return r.put("manifests", t, canonicalJSON(m), tags...)
 }
 
 // addImage adds a multi-platform image index. Images on ghcr.io get OCI media types and provenance; all others get
@@ -165,7 +165,7 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 	for _, a := range archives {
 		layers, ids = append(layers, r.put("blobs", t[0], gzipped(a))), append(ids, "sha256:"+hexSum(a))
 	}
-	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], text(object{"os": "linux",
+	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], canonicalJSON(object{"os": "linux",
 		"architecture": runtime.GOARCH, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
 	ours["platform"] = object{"os": "linux", "architecture": runtime.GOARCH}
 	other := func(os, arch string) object {
@@ -175,11 +175,11 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 	index := object{"manifests": []object{other("windows", runtime.GOARCH), other("linux", "s390x"), ours,
 		other("unknown", "unknown")}}
 	subject := r.manifest(t[3], index, tag)
-	sum, empty := hexSum(text(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))
+	sum, empty := hexSum(canonicalJSON(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))
 	switch origin {
 	case "ghcr.io":
 		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,
-			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), text(index)))}})
+			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), canonicalJSON(index)))}})
 		r.manifest(t[3], object{"manifests": []object{d}}, "sha256-"+sum)
 	case "registry.k8s.io": // upstream signs in a staging registry first
 		var signatures []object

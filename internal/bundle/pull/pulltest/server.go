@@ -91,7 +91,7 @@ var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker)\.io/.*)/(manifests|blo
 func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 	switch m := withToken.FindStringSubmatch(r.URL.Path); {
 	case r.URL.Path == "/token":
-		_, _ = w.Write(text(object{"token": r.FormValue("scope")}))
+		_, _ = w.Write(canonicalJSON(object{"token": r.FormValue("scope")}))
 	case m != nil && r.Header.Get("Authorization") != "Bearer repository:"+m[1]+":pull":
 		w.Header().Set("WWW-Authenticate",
 			fmt.Sprintf(`Bearer realm="https://%s/token",service="test",scope="repository:%s:pull"`, r.Host, m[1]))

@@ -39,7 +39,7 @@ func check(err error) {
 type object = map[string]any
 
 // canonicalJSON encodes o with sorted keys and no spaces.
-func text(o object) []byte { return must(json.Marshal(o)) }
+func canonicalJSON(o object) []byte { return must(json.Marshal(o)) }
 
 func hexSum(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
 
@@ -82,7 +82,7 @@ func (s Sigstore) logKey() []byte { return must(x509.MarshalPKIXPublicKey(s.Log.
 
 // Root returns the trusted_root.json for s.
 func (s Sigstore) Root() []byte {
-	return text(object{"tlogs": []object{{"publicKey": object{"rawBytes": s.logKey()}}},
+	return canonicalJSON(object{"tlogs": []object{{"publicKey": object{"rawBytes": s.logKey()}}},
 		"certificateAuthorities": []object{{"certChain": object{"certificates": []object{{"rawBytes": s.ca.Raw}}}}}})
 }
 
@@ -101,9 +101,9 @@ func (s Sigstore) sign(identity string, content []byte) (signature, certificate 
 }
 
 func (s Sigstore) log(kind string, spec object) (entry object, timestamp []byte) {
-	entry = object{"body": text(object{"apiVersion": "0.0.1", "kind": kind, "spec": spec}), "logIndex": 7,
+	entry = object{"body": canonicalJSON(object{"apiVersion": "0.0.1", "kind": kind, "spec": spec}), "logIndex": 7,
 		"integratedTime": s.at.Add(s.Delay).Unix(), "logID": hexSum(s.logKey())}
-	return entry, sign(s.Log, text(entry))
+	return entry, sign(s.Log, canonicalJSON(entry))
 }
 
 // Blob signs content and returns the contents of FILE.sig and FILE.cert.
@@ -114,7 +114,7 @@ func (s Sigstore) Blob(identity string, content []byte) (signature, certificate 
 
 // Image returns the signature layer that cosign pushes for an image.
 func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotations map[string]string) {
-	payload = text(object{"optional": nil, "critical": object{"identity": object{"docker-reference": name},
+	payload = canonicalJSON(object{"optional": nil, "critical": object{"identity": object{"docker-reference": name},
 		"image": object{"docker-manifest-digest": digest}, "type": "cosign container image signature"}})
 	signature, certificate := s.sign(identity, payload)
 	entry, timestamp := s.log("hashedrekord", object{
@@ -123,7 +123,7 @@ func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotati
 	return payload, map[string]string{
 		"dev.cosignproject.cosign/signature": base64.StdEncoding.EncodeToString(signature),
 		"dev.sigstore.cosign/certificate":    string(inPEM(certificate)),
-		"dev.sigstore.cosign/bundle":         string(text(object{"SignedEntryTimestamp": timestamp, "Payload": entry})),
+		"dev.sigstore.cosign/bundle":         string(canonicalJSON(object{"SignedEntryTimestamp": timestamp, "Payload": entry})),
 	}
 }
 
@@ -131,13 +131,13 @@ const bundleType = "application/vnd.dev.sigstore.bundle.v0.3+json"
 
 // Provenance returns a Sigstore bundle with build provenance, as GitHub Actions creates it.
 func (s Sigstore) Provenance(identity string, content []byte) []byte {
-	statement := text(object{"predicateType": "https://slsa.dev/provenance/v1", "subject": []object{
+	statement := canonicalJSON(object{"predicateType": "https://slsa.dev/provenance/v1", "subject": []object{
 		{"digest": object{"sha256": hexSum([]byte("arm64"))}}, {"digest": object{"sha256": hexSum(content)}}}})
 	signature, certificate := s.sign(identity,
 		fmt.Appendf(nil, "DSSEv1 28 application/vnd.in-toto+json %d %s", len(statement), statement))
 	entry, timestamp := s.log("dsse", object{
 		"signatures": []object{{"signature": signature, "verifier": inPEM(certificate)}}})
-	return text(object{"mediaType": bundleType,
+	return canonicalJSON(object{"mediaType": bundleType,
 		"dsseEnvelope": object{"payload": statement, "payloadType": "application/vnd.in-toto+json",
 			"signatures": []object{{"sig": signature}}},
 		"verificationMaterial": object{"certificate": object{"rawBytes": certificate}, "tlogEntries": []object{{

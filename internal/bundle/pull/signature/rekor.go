@@ -22,7 +22,7 @@ type logEntry struct {
 // verifyLogged verifies a signature and uses Rekor's signed entry timestamp to check that it was made while its
 // certificate was valid. Certificates are valid for ten minutes, so a key stolen later is useless.
 func (r *Root) verifyLogged(s signed, by Signer, e logEntry, timestamp []byte) error {
-	if !e.holds(s.signature) {
+	if !e.hasSignature(s.signature) {
 		return errors.New("its transparency log entry is for a different signature")
 	}
 	at := time.Unix(e.IntegratedTime, 0)
@@ -41,7 +41,7 @@ func (r *Root) verifyLogged(s signed, by Signer, e logEntry, timestamp []byte) e
 }
 
 // hasSignature reports whether the entry records the given signature.
-func (e logEntry) holds(signature []byte) bool {
+func (e logEntry) hasSignature(signature []byte) bool {
 	var body struct {
 		Spec struct {
 			Signature  struct{ Content []byte }     // entry kind hashedrekord

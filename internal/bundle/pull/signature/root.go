@@ -77,7 +77,7 @@ func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
 	if logged == nil {
 		logged = &cert.NotBefore
 	}
-	if err := r.issued(cert, *logged); err != nil {
+	if err := r.verifyChain(cert, *logged); err != nil {
 		return fmt.Errorf("its certificate does not verify against the trusted root (specify another with --trusted-root): %w", err)
 	}
 	names := slices.Clone(cert.EmailAddresses)
@@ -94,7 +94,7 @@ func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
 }
 
 // verifyChain checks that cert was issued by one of the trusted CAs and was valid at the given time.
-func (r *Root) issued(cert *x509.Certificate, at time.Time) error {
+func (r *Root) verifyChain(cert *x509.Certificate, at time.Time) error {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: at,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
 	for _, ca := range r.CertificateAuthorities {

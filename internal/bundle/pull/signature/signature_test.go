@@ -15,7 +15,7 @@ import (
 )
 
 // checkError fails the test unless err contains want or, if want is empty, err is nil.
-func says(t *testing.T, err error, want string) {
+func checkError(t *testing.T, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Fatalf("got %v, want %q", err, want)
@@ -25,75 +25,75 @@ func says(t *testing.T, err error, want string) {
 // The provenance of sigstore-js 1.3.0, taken from the sigstore-go examples, was issued by the real Fulcio and Rekor.
 func TestRealAttestation(t *testing.T) {
 	root, err := ParseRoot(PublicRoot)
-	says(t, err, "")
+	checkError(t, err, "")
 	b, err := os.ReadFile("testdata/sigstore-js.json")
-	says(t, err, "")
+	checkError(t, err, "")
 	digest := v1.Hash{Algorithm: "sha512", Hex: "76176ffa33808b54602c7c35de5c6e9a4deb96066dba6533f50ac234f4f1f4c6" +
 		"b3527515dc17c06fbe2860030f410eee69ea20079bd3a2c6f3dcf3b329b10751"}
 	by := Signer{"https://github.com/sigstore/sigstore-js/.github/workflows/release.yml@refs/heads/main", pulltest.GitHub}
-	says(t, root.Provenance(digest, b, by), "")
-	says(t, root.Provenance(v1.Hash{Algorithm: "sha512", Hex: "00"}, b, by), "other content")
+	checkError(t, root.Provenance(digest, b, by), "")
+	checkError(t, root.Provenance(v1.Hash{Algorithm: "sha512", Hex: "00"}, b, by), "other content")
 	for field, want := range map[string]string{`"logIndex":"`: "log entry", `"payloadType":"`: "does not match"} {
-		says(t, root.Provenance(digest, bytes.ReplaceAll(b, []byte(field), []byte(field+"1")), by), want)
+		checkError(t, root.Provenance(digest, bytes.ReplaceAll(b, []byte(field), []byte(field+"1")), by), want)
 	}
 	root.CertificateAuthorities[1].ValidFor.End = time.Unix(1, 0)
-	says(t, root.Provenance(digest, b, by), "its certificate")
+	checkError(t, root.Provenance(digest, b, by), "its certificate")
 	root.Tlogs[0].PublicKey.ValidFor.End = time.Unix(1, 0)
-	says(t, root.Provenance(digest, b, by), "log entry")
+	checkError(t, root.Provenance(digest, b, by), "log entry")
 }
 
 func TestCosign(t *testing.T) {
 	s, by := pulltest.NewSigstore(), Signer{pulltest.Promoter, pulltest.Google}
 	root, err := ParseRoot(string(s.Root()))
-	says(t, err, "")
+	checkError(t, err, "")
 	digest, _, _ := v1.SHA256(strings.NewReader("a"))
 	other, _, _ := v1.SHA256(strings.NewReader("b"))
 
 	signature, cert := s.Blob(by.Identity, []byte("a"))
-	says(t, root.Blob(digest, signature, cert, by), "")
-	says(t, root.Blob(other, signature, cert, by), "does not match")
-	says(t, root.Blob(digest, signature, cert, Signer{pulltest.Staging, by.Issuer}), "is signed by")
-	says(t, root.Blob(digest, signature, cert, Signer{by.Identity, pulltest.GitHub}), "is signed by")
+	checkError(t, root.Blob(digest, signature, cert, by), "")
+	checkError(t, root.Blob(other, signature, cert, by), "does not match")
+	checkError(t, root.Blob(digest, signature, cert, Signer{pulltest.Staging, by.Issuer}), "is signed by")
+	checkError(t, root.Blob(digest, signature, cert, Signer{by.Identity, pulltest.GitHub}), "is signed by")
 
 	late, otherCA, otherLog := s, pulltest.NewSigstore(), s
 	late.Delay, otherCA.Log, otherLog.Log = time.Hour, s.Log, otherCA.Log
 	for want, s := range map[string]pulltest.Sigstore{"": s, "expired": late, "unknown authority": otherCA,
 		"log entry": otherLog} {
 		payload, a := s.Image(by.Identity, "region/images/pause", digest.String())
-		says(t, root.Image("r/pause", digest, payload, a, by), want)
+		checkError(t, root.Image("r/pause", digest, payload, a, by), want)
 	}
 	payload, a := s.Image(by.Identity, "r/pause", digest.String())
-	says(t, root.Image("r/pause", other, payload, a, by), "another image")
-	says(t, root.Image("r/etcd", digest, payload, a, by), "another image")
+	checkError(t, root.Image("r/pause", other, payload, a, by), "another image")
+	checkError(t, root.Image("r/etcd", digest, payload, a, by), "another image")
 	_, second := s.Image(by.Identity, "r/pause", digest.String())
 	const log = "dev.sigstore.cosign/bundle"
 	a[log] = second[log]
-	says(t, root.Image("r/pause", digest, payload, a, by), "another signature")
+	checkError(t, root.Image("r/pause", digest, payload, a, by), "another signature")
 	delete(a, log)
-	says(t, root.Image("r/pause", digest, payload, a, by), "no transparency log entry")
+	checkError(t, root.Image("r/pause", digest, payload, a, by), "no transparency log entry")
 }
 
 func TestOpenPGP(t *testing.T) {
 	runc, err := ParseKeyring(RuncKeyring)
-	if says(t, err, ""); len(runc.keys) < 3 {
+	if checkError(t, err, ""); len(runc.keys) < 3 {
 		t.Errorf("runc has %d keys", len(runc.keys))
 	}
 	made := time.Now().AddDate(-1, 0, 0)
 	config := &packet.Config{Algorithm: packet.PubKeyAlgoEdDSA, KeyLifetimeSecs: 3600,
 		Time: func() time.Time { return made }}
 	key, err := openpgp.NewEntity("test", "", "", config)
-	says(t, err, "")
+	checkError(t, err, "")
 	ring, err := ParseKeyring(string(pulltest.Keyring(key)))
-	says(t, err, "")
+	checkError(t, err, "")
 	verify := func(k *Keyring, content string) error {
 		var signature bytes.Buffer
-		says(t, openpgp.ArmoredDetachSign(&signature, key, strings.NewReader("a"), config), "")
+		checkError(t, openpgp.ArmoredDetachSign(&signature, key, strings.NewReader("a"), config), "")
 		_, err := k.Verify(strings.NewReader(content), signature.Bytes())
 		return err
 	}
-	says(t, verify(ring, "a"), "") // the key has expired since
-	says(t, verify(ring, "b"), "invalid signature")
-	says(t, verify(runc, "a"), "unknown entity")
+	checkError(t, verify(ring, "a"), "") // the key has expired since
+	checkError(t, verify(ring, "b"), "invalid signature")
+	checkError(t, verify(runc, "a"), "unknown entity")
 	made, key.PrimaryIdentity().SelfSignature.KeyLifetimeSecs = made.Add(2*time.Hour), nil
-	says(t, verify(ring, "a"), "expired")
+	checkError(t, verify(ring, "a"), "expired")
 }

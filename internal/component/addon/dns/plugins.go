@@ -10,7 +10,7 @@ import (
 )
 
 // omittedPlugins returns the upstream plugins that CoreDNS lacks in a built bundle (distro/coredns/main.go).
-func leftOut() []string {
+func omittedPlugins() []string {
 	return strings.Fields("azure clouddns dnstap geoip grpc grpc_server https3 nomad proxyproto quic route53 trace")
 }
 
@@ -30,7 +30,7 @@ func missingPlugins(corefile string, image bundle.Part) []plan.Finding {
 				depth++
 			case word == "}":
 				depth--
-			case n == 0 && depth == 1 && slices.Contains(leftOut(), word):
+			case n == 0 && depth == 1 && slices.Contains(omittedPlugins(), word):
 				problems = append(problems, plan.Finding{Blocks: true,
 					Message: fmt.Sprintf("addons.coreDNS.corefile, line %d: CoreDNS in this bundle does not include "+
 						"the plugin %s", i+1, word),

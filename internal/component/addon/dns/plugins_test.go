@@ -33,7 +33,7 @@ func TestPluginsThatWereLeftOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range leftOut() {
+	for _, name := range omittedPlugins() {
 		if strings.Contains(string(main), `/plugin/`+name+`"`) {
 			t.Errorf("CoreDNS is built with %s", name)
 		}

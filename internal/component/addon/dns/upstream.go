@@ -28,7 +28,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	inherits, resolves := true, false
 	type class struct{ fit, trusted bool }
 	nodes := map[class]map[string]int{} // number of nodes per server list
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		fit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
 		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // the content of the user's file is unknown
@@ -36,7 +36,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		}
 		inherits, resolves = inherits && fit, resolves || f.DNS.Loops()
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
-			k := class{fit, in.Cluster.Carries(h)}
+			k := class{fit, in.Cluster.RunsStaticPods(h)}
 			if nodes[k] == nil {
 				nodes[k] = map[string]int{}
 			}

@@ -50,7 +50,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"securePort":  "--secure-port=10250",
 	}
 	if in.Cluster.ControlPlane.Standalone {
-		maps.Copy(values, onHosts(replicas, len(in.Cluster.Nodes())))
+		maps.Copy(values, hostNetworkValues(replicas, len(in.Cluster.Nodes())))
 	}
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
@@ -64,7 +64,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // hostNetworkValues returns the template values for a cluster whose API servers can reach only host-network Pods. The
 // port differs from upstream's, which the kubelet already uses on the host. Only one Pod fits on a host, so a rollout
 // deletes an old Pod before it creates a new one.
-func onHosts(replicas, nodes int) map[string]any {
+func hostNetworkValues(replicas, nodes int) map[string]any {
 	return map[string]any{
 		"replicas": min(replicas, nodes), "unavailable": 1, "surge": 0, "hostNetwork": true,
 		"port": v1alpha1.MetricsPort, "securePort": fmt.Sprintf("--secure-port=%d", v1alpha1.MetricsPort),

@@ -26,7 +26,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
-	for _, h := range in.Answered(in.Cluster.Nodes()) {
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		addresses := inUse(f)
 		first := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},

@@ -54,12 +54,12 @@ const (
 )
 
 // imagesRecord stores the information that Undo needs.
-var imagesRecord = resource.Record[broughtImages]{
+var imagesRecord = resource.Record[imageChanges]{
 	Path: resource.Dir + "/images.json", IfRemoved: "the images will be left in containerd when the host is reset",
 }
 
 // imageChanges lists what Kubewright changed in containerd. It is written before an image is loaded or pinned.
-type broughtImages struct {
+type imageChanges struct {
 	// Brought lists the images that containerd did not have before.
 	Brought []string `json:"brought,omitempty"`
 	// Pinned lists the images that containerd already had, but unpinned.
@@ -88,7 +88,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 	if stopped {
-		return i.unseen(env, r), nil
+		return i.lastKnown(env, r), nil
 	}
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, want := range i.Images {
@@ -111,7 +111,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 
 // lastKnown returns the recorded images for use while containerd is not running, provided its data directory still
 // exists. The images are checked again once containerd runs.
-func (i Images) unseen(env *resource.Env, r broughtImages) resource.Observed {
+func (i Images) lastKnown(env *resource.Env, r imageChanges) resource.Observed {
 	if _, err := env.Files.Stat(cmp.Or(i.Root, "/var/lib/containerd")); err != nil || len(r.Loaded) == 0 {
 		return resource.Observed{State: resource.Absent}
 	}
@@ -130,7 +130,7 @@ func (i Images) wants(name string) bool {
 }
 
 // storedImage describes an image in containerd.
-type heldImage struct {
+type storedImage struct {
 	digest string // manifest digest
 	state  string // "complete", "incomplete", "unavailable" or "not unpacked"; empty if the image is not desired
 	pinned bool
@@ -140,19 +140,19 @@ type heldImage struct {
 var errNoContainerd = errors.New("containerd is not running")
 
 // listTimeout limits how long containerd may take to list its images. It normally needs less than a second.
-const listTime = 30 * time.Second
+const listTimeout = 30 * time.Second
 
 // list returns all of containerd's images for the kubelet. It checks the desired images the way "ctr images check" does
 // (containerd's images.Check and image.IsUnpacked), because running ctr would cost more than all API calls together.
-func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldImage, error) {
+func (i Images) list(ctx context.Context, env *resource.Env) (map[string]storedImage, error) {
 	if _, err := env.Files.Stat(i.socket()); errors.Is(err, fs.ErrNotExist) {
 		return nil, errNoContainerd
 	} else if err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, listTime)
+	limited, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	there, err := i.ask(limited, env)
+	there, err := i.query(limited, env)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -160,7 +160,7 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldIma
 		return nil,
 			fmt.Errorf(
 				"containerd at %s did not list its images within %v; see \"journalctl -u containerd\"",
-				i.socket(), listTime)
+				i.socket(), listTimeout)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, errNoContainerd
 	case err != nil:
@@ -169,15 +169,15 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldIma
 	return there, nil
 }
 
-func (i Images) ask(ctx context.Context, env *resource.Env) (map[string]heldImage, error) {
+func (i Images) query(ctx context.Context, env *resource.Env) (map[string]storedImage, error) {
 	images, err := env.Containerd.Images(ctx, i.socket())
 	if err != nil {
 		return nil, err
 	}
-	there := map[string]heldImage{}
+	there := map[string]storedImage{}
 	chains := map[string]string{} // chain IDs of complete images, by image name
 	for _, image := range images {
-		h := heldImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
+		h := storedImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
 		if i.wants(image.Name) {
 			if h.state, chains[image.Name], err = i.state(ctx, env, image.Digest); err != nil {
 				return nil, err
@@ -238,12 +238,12 @@ func (i Images) socket() string { return cmp.Or(i.Socket, "/run/containerd/conta
 
 // Values of Change.New for an image that is not usable yet.
 const (
-	imageThere = "present"
-	imageWhole = "complete"
+	imagePresent  = "present"
+	imageComplete = "complete"
 )
 
 // LacksImage reports whether c, a change of Images, must be applied before containers can start from the image.
-func LacksImage(c resource.Change) bool { return c.New == imageThere || c.New == imageWhole }
+func LacksImage(c resource.Change) bool { return c.New == imagePresent || c.New == imageComplete }
 
 // Diff lists the images that are missing, different, incomplete or unpinned, and the pinned images that are no longer
 // needed.
@@ -253,12 +253,12 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 		is, state := o.Value(want.Name), o.Value(want.Name+" state")
 		switch {
 		case is == "":
-			changes = append(changes, resource.Change{What: want.Name, Old: "absent", New: imageThere})
+			changes = append(changes, resource.Change{What: want.Name, Old: "absent", New: imagePresent})
 		case is != want.Manifest:
 			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
 				New: resource.ShortDigest(want.Manifest)})
 		case state != "complete":
-			changes = append(changes, resource.Change{What: want.Name, Old: state, New: imageWhole})
+			changes = append(changes, resource.Change{What: want.Name, Old: state, New: imageComplete})
 		case o.Value(want.Name+" pinned") == "":
 			changes = append(changes, resource.Change{What: want.Name, Old: "not pinned", New: pinned})
 		}
@@ -343,11 +343,11 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 
 // label sets an image's pinned label to value.
 func (i Images) label(ctx context.Context, env *resource.Env, name, value string) error {
-	return lost(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, value))
+	return checkStopped(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, value))
 }
 
 // checkStopped returns errNoContainerd if err shows that containerd stopped during a call, and err otherwise.
-func lost(err error) error {
+func checkStopped(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errNoContainerd
 	}
@@ -371,7 +371,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	}
 	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), i.Snapshotter, chains)
 	if err != nil {
-		return lost(err)
+		return checkStopped(err)
 	}
 	from := layerSource{env: env, installed: files.InstalledPrograms(env),
 		progress: resource.Counted{What: "images", Env: env}}
@@ -387,7 +387,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			}
 		}
 	}
-	if err := resource.NeedRoom(env, cmp.Or(i.Root, "/var/lib/containerd"), room, "loading images"); err != nil {
+	if err := resource.RequireDiskSpace(env, cmp.Or(i.Root, "/var/lib/containerd"), room, "loading images"); err != nil {
 		return err
 	}
 	if err := env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, from.open); err != nil {
@@ -460,7 +460,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 	if gone := removable(there, r.Brought); len(gone) > 0 {
-		if err := lost(env.Containerd.Remove(ctx, i.socket(), gone)); err != nil {
+		if err := checkStopped(env.Containerd.Remove(ctx, i.socket(), gone)); err != nil {
 			return err
 		}
 	}
@@ -476,7 +476,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 
 // removable returns the images that Kubewright loaded and that still exist. It includes the aliases that containerd's
 // CRI plugin gave them (the configuration digest), unless another name refers to the same image.
-func removable(there map[string]heldImage, brought []string) []string {
+func removable(there map[string]storedImage, brought []string) []string {
 	var gone []string
 	digests := map[string]bool{}
 	for _, name := range brought {

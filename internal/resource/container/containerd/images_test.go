@@ -58,7 +58,7 @@ func (c *testContainerd) Remove(_ context.Context, _ string, images []string) er
 	content, layers := c.content, c.layers
 	c.content, c.layers = map[string]bool{}, map[string]string{}
 	for _, i := range c.images {
-		m := c.hold(i.digest)
+		m := c.storeMetadata(i.digest)
 		for _, l := range m.Layers {
 			c.layers[l.Chain] = layers[l.Chain]
 		}
@@ -68,7 +68,7 @@ func (c *testContainerd) Remove(_ context.Context, _ string, images []string) er
 }
 
 // storeMetadata stores an image's manifest and configuration.
-func (c *testContainerd) hold(manifest string) resource.ImageManifest {
+func (c *testContainerd) storeMetadata(manifest string) resource.ImageManifest {
 	m, err := readManifest(context.Background(), c.m.Env, Image{Manifest: manifest})
 	if err != nil {
 		panic(err)
@@ -78,9 +78,9 @@ func (c *testContainerd) hold(manifest string) resource.ImageManifest {
 }
 
 // preload adds an image that Kubewright did not load.
-func (c *testContainerd) has(i Image) {
+func (c *testContainerd) preload(i Image) {
 	c.images[i.Name] = &testImage{digest: i.Manifest}
-	for _, l := range c.hold(i.Manifest).Layers {
+	for _, l := range c.storeMetadata(i.Manifest).Layers {
 		c.layers[l.Chain] = "theirs"
 	}
 }
@@ -158,7 +158,7 @@ func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []
 	}
 	c.layers = got
 	for _, i := range all {
-		c.hold(i.Digest)
+		c.storeMetadata(i.Digest)
 		c.images[i.Name] = &testImage{digest: i.Digest}
 		for name, value := range i.Labels {
 			c.images[i.Name].labels = append(c.images[i.Name].labels, name+"="+value)
@@ -184,11 +184,11 @@ func imageWith(t *testing.T, m *resourcetest.RootMachine, name string, layers ..
 	for _, l := range layers {
 		contents = append(contents, []byte(l))
 	}
-	return imageOf(t, m, name, imagespec.MediaTypeImageLayer, contents...)
+	return buildImage(t, m, name, imagespec.MediaTypeImageLayer, contents...)
 }
 
 // buildImage builds an image from layers of the given media type.
-func imageOf(t *testing.T, m *resourcetest.RootMachine, name, mediaType string, layers ...[]byte) Image {
+func buildImage(t *testing.T, m *resourcetest.RootMachine, name, mediaType string, layers ...[]byte) Image {
 	t.Helper()
 	add := func(mediaType string, content []byte) imagespec.Descriptor {
 		return imagespec.Descriptor{MediaType: mediaType, Digest: digest.Digest(m.Blobs.Add(content)),
@@ -216,7 +216,7 @@ func TestImagesComeAndGo(t *testing.T) {
 	c := newContainerd(t, m)
 	i := Images{Images: []Image{imageWith(t, m, "r/a:1", "shared", "of a"), imageWith(t, m, "r/b:1", "shared", "of b")}}
 	theirs := imageWith(t, m, "r/theirs:1", "theirs")
-	c.has(theirs)
+	c.preload(theirs)
 	if got := m.Differs(t, i); !slices.Equal(got, []string{"r/a:1: absent → present", "r/b:1: absent → present"}) {
 		t.Fatalf("the diff is %q", got)
 	}
@@ -257,9 +257,9 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 		{"unpinned", func(c *testContainerd) { c.images["r/b:1"].labels = nil }, "r/b:1: not pinned → pinned", nil},
 		{"name points to another image", func(c *testContainerd) { c.images["r/a:1"].digest = b.Manifest },
 			"r/a:1: " + resource.ShortDigest(b.Manifest) + " → " + resource.ShortDigest(a.Manifest), nil},
-		{"incomplete", func(c *testContainerd) { delete(c.content, c.hold(a.Manifest).Config.Digest.String()) },
+		{"incomplete", func(c *testContainerd) { delete(c.content, c.storeMetadata(a.Manifest).Config.Digest.String()) },
 			"r/a:1: incomplete → complete", nil},
-		{"not unpacked", func(c *testContainerd) { delete(c.layers, c.hold(b.Manifest).Layers[1].Chain) },
+		{"not unpacked", func(c *testContainerd) { delete(c.layers, c.storeMetadata(b.Manifest).Layers[1].Chain) },
 			"r/b:1: not unpacked → complete", []string{"of b"}},
 		{"manifest missing", func(c *testContainerd) { delete(c.content, b.Manifest) },
 			"r/b:1: unavailable → complete", nil},
@@ -310,7 +310,7 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 			d := newContainerd(t, m)
 			p := program(m, "elf")
 			blob := m.Blobs.Content[p.Blob]
-			i := Images{Images: []Image{imageOf(t, m, "r/a:1", imagespec.MediaTypeImageLayerZstd, blob)}}
+			i := Images{Images: []Image{buildImage(t, m, "r/a:1", imagespec.MediaTypeImageLayerZstd, blob)}}
 			m.Apply(t, p)
 			if err := c.happen(m, p); err != nil {
 				t.Fatal(err)
@@ -371,7 +371,7 @@ func TestImagesThatWereThereStay(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	c := newContainerd(t, m)
 	a := imageWith(t, m, "r/a:1", "one")
-	c.has(a)
+	c.preload(a)
 	i := Images{Images: []Image{a}}
 	before := m.Apply(t, i)
 	if len(c.sent) != 0 {

@@ -47,7 +47,7 @@ const (
 )
 
 // loader holds the state of one image import.
-type loading struct {
+type loader struct {
 	content     content.Store
 	snapshots   snapshots.Snapshotter
 	snapshotter string
@@ -68,15 +68,15 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 	if err != nil {
 		return err
 	}
-	if snapshotter, err = snapshotterOf(ctx, c, socket, snapshotter); err != nil {
-		return lost(err)
+	if snapshotter, err = resolveSnapshotter(ctx, c, socket, snapshotter); err != nil {
+		return checkStopped(err)
 	}
 	// The lease protects new content from garbage collection until an image references it.
 	lease, err := leaseOfBoot(ctx, leasesapi.NewLeasesClient(c))
 	if err != nil {
-		return lost(containerdError(socket, err))
+		return checkStopped(containerdError(socket, err))
 	}
-	in := loading{
+	in := loader{
 		content: contentproxy.NewContentStore(c), layer: layer,
 		snapshots:   snapshotsproxy.NewSnapshotter(snapshotsapi.NewSnapshotsClient(c), snapshotter),
 		snapshotter: snapshotter,
@@ -103,12 +103,12 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 		}
 	}
 	for _, image := range all {
-		if err := name(leased, images.NewImagesClient(c), image); err != nil {
-			return lost(containerdError(socket, err))
+		if err := tagImage(leased, images.NewImagesClient(c), image); err != nil {
+			return checkStopped(containerdError(socket, err))
 		}
 	}
 	if _, err := leasesapi.NewLeasesClient(c).Delete(ctx, &leasesapi.DeleteRequest{ID: lease}); err != nil {
-		return lost(containerdError(socket, err))
+		return checkStopped(containerdError(socket, err))
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err 
 }
 
 // tagImage points an image name at content that is already stored.
-func name(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) error {
+func tagImage(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) error {
 	image := &images.Image{Name: i.Name, Labels: i.Labels, Target: &types.Descriptor{MediaType: i.MediaType,
 		Digest: i.Digest, Size: int64(len(i.Content))}}
 	_, err := c.Create(ctx, &images.CreateImageRequest{Image: image})
@@ -174,7 +174,7 @@ func name(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) 
 
 // load unpacks an image's layers and stores its manifest and configuration. Their labels protect the unpacked layers
 // from garbage collection (containerd's core/images, ChildGCLabelsFilterLayers).
-func (in *loading) load(ctx context.Context, image resource.ImageManifest) error {
+func (in *loader) load(ctx context.Context, image resource.ImageManifest) error {
 	chain := ""
 	for _, l := range image.Layers {
 		if err := in.unpack(ctx, l); err != nil {
@@ -182,18 +182,18 @@ func (in *loading) load(ctx context.Context, image resource.ImageManifest) error
 		}
 		chain = l.Chain
 	}
-	if err := in.keep(ctx, image.Config, image.Configuration, map[string]string{referenceLabel + "snapshot." +
+	if err := in.storeBlob(ctx, image.Config, image.Configuration, map[string]string{referenceLabel + "snapshot." +
 		in.snapshotter: chain}); err != nil {
 		return err
 	}
 	manifest := imagespec.Descriptor{MediaType: image.MediaType, Digest: digest.Digest(image.Digest),
 		Size: int64(len(image.Content))}
-	return in.keep(ctx, manifest, image.Content,
+	return in.storeBlob(ctx, manifest, image.Content,
 		map[string]string{referenceLabel + "content.config": image.Config.Digest.String()})
 }
 
 // storeBlob stores a small blob with labels.
-func (in *loading) keep(ctx context.Context, d imagespec.Descriptor, b []byte, labels map[string]string) error {
+func (in *loader) storeBlob(ctx context.Context, d imagespec.Descriptor, b []byte, labels map[string]string) error {
 	err := content.WriteBlob(ctx, in.content, "kubewright-"+d.Digest.String(), bytes.NewReader(b), d,
 		content.WithLabels(labels))
 	if err != nil {
@@ -209,7 +209,7 @@ func (in *loading) keep(ctx context.Context, d imagespec.Descriptor, b []byte, l
 }
 
 // unpack unpacks a layer on top of its parent.
-func (in *loading) unpack(ctx context.Context, l resource.ImageLayer) (err error) {
+func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error) {
 	key := fmt.Sprintf(snapshots.UnpackKeyFormat, rand.Text(), l.Chain)
 	// With this label, containerd reports whether the layer is already unpacked, and if so adds it to the lease.
 	labels := snapshots.WithLabels(map[string]string{snapshots.LabelSnapshotRef: l.Chain})
@@ -240,7 +240,7 @@ func (in *loading) unpack(ctx context.Context, l resource.ImageLayer) (err error
 }
 
 // unpackTo unpacks an archive into a snapshotter's mounts, as containerd does (core/diff/apply).
-func (in *loading) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.Reader) error {
+func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.Reader) error {
 	into := func(dir string, options ...archive.ApplyOpt) error {
 		if _, err := archive.Apply(ctx, dir, layer, options...); err != nil {
 			return err
@@ -260,7 +260,7 @@ func (in *loading) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.
 		return directly(mounts[0].Source)
 	}
 	if len(mounts) == 1 && mounts[0].Type == "overlay" {
-		upper, lower := overlaid(mounts[0])
+		upper, lower := overlayDirs(mounts[0])
 		return directly(upper, archive.WithConvertWhiteout(archive.OverlayConvertWhiteout), archive.WithParents(lower))
 	}
 	return mount.WithTempMount(ctx, mounts, func(root string) error {
@@ -269,7 +269,7 @@ func (in *loading) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.
 }
 
 // overlayDirs returns the upper and lower directories of an overlay mount.
-func overlaid(m mount.Mount) (upper string, lower []string) {
+func overlayDirs(m mount.Mount) (upper string, lower []string) {
 	for _, o := range m.Options {
 		if dir, ok := strings.CutPrefix(o, "upperdir="); ok {
 			upper = dir

@@ -107,7 +107,7 @@ func (l Local) Unpacked(ctx context.Context, socket, snapshotter string, chains 
 	if err != nil {
 		return nil, err
 	}
-	if snapshotter, err = snapshotterOf(ctx, c, socket, snapshotter); err != nil {
+	if snapshotter, err = resolveSnapshotter(ctx, c, socket, snapshotter); err != nil {
 		return nil, err
 	}
 	there := map[string]bool{}
@@ -155,7 +155,7 @@ func (l Local) Remove(ctx context.Context, socket string, names []string) error 
 }
 
 // resolveSnapshotter returns named or, if that is empty, the snapshotter that containerd would choose.
-func snapshotterOf(ctx context.Context, c *grpc.ClientConn, socket, named string) (string, error) {
+func resolveSnapshotter(ctx context.Context, c *grpc.ClientConn, socket, named string) (string, error) {
 	if named != "" {
 		return named, nil
 	}

@@ -96,7 +96,7 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		return err
 	}
 	for _, image := range missing {
-		env.Tell("unpacking " + image.Name)
+		env.ReportProgress("unpacking " + image.Name)
 		if err := env.Files.Write(path.Join(dir, "manifest.json"), resource.Attributes{Mode: 0o600},
 			bytes.NewReader(manifests[image.Name])); err != nil {
 			return err

@@ -20,20 +20,20 @@ import (
 type API string
 
 // queryTimeout limits how long Docker may take to answer a query. It normally needs less than a second.
-const askTime = 30 * time.Second
+const queryTimeout = 30 * time.Second
 
 // statusError is a response with an unsuccessful HTTP status.
-type refusal struct {
+type statusError struct {
 	Message string
 	status  int
 }
 
-func (r refusal) Error() string {
+func (r statusError) Error() string {
 	return fmt.Sprintf("error from the Docker daemon: %s (HTTP %d)", r.Message, r.status)
 }
 
-func refusedWith(err error, status int) bool {
-	r, is := errors.AsType[refusal](err)
+func hasStatus(err error, status int) bool {
+	r, is := errors.AsType[statusError](err)
 	return is && r.status == status
 }
 
@@ -52,7 +52,7 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode >= http.StatusMultipleChoices {
-		r := refusal{status: answer.StatusCode}
+		r := statusError{status: answer.StatusCode}
 		_ = json.NewDecoder(answer.Body).Decode(&r) // the status alone is enough if this fails
 		return r
 	}
@@ -60,8 +60,8 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 }
 
 // query makes a call that is expected to return quickly and decodes the response into answer.
-func (a API) ask(ctx context.Context, method, path string, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func (a API) query(ctx context.Context, method, path string, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	return a.call(ctx, method, path, nil, func(d *json.Decoder) error { return d.Decode(answer) })
 }
@@ -75,7 +75,7 @@ func (a API) Describe(ctx context.Context) facts.Docker {
 		}
 	}
 	for path, answer := range map[string]any{"/version": &about, "/info": &about, "/networks": &networks} {
-		if err := a.ask(ctx, http.MethodGet, path, answer); err != nil {
+		if err := a.query(ctx, http.MethodGet, path, answer); err != nil {
 			return facts.Docker{External: true, Unreachable: err.Error()}
 		}
 	}
@@ -92,8 +92,8 @@ func (a API) Describe(ctx context.Context) facts.Docker {
 // imageID returns the ID of the named image, or "" if Docker has no such image.
 func (a API) imageID(ctx context.Context, name string) (string, error) {
 	var image struct{ ID string }
-	err := a.ask(ctx, http.MethodGet, "/images/"+name+"/json", &image)
-	if refusedWith(err, http.StatusNotFound) {
+	err := a.query(ctx, http.MethodGet, "/images/"+name+"/json", &image)
+	if hasStatus(err, http.StatusNotFound) {
 		return "", nil
 	}
 	return image.ID, err
@@ -101,8 +101,8 @@ func (a API) imageID(ctx context.Context, name string) (string, error) {
 
 // remove deletes an image, unless a container uses it.
 func (a API) remove(ctx context.Context, name string) error {
-	err := a.ask(ctx, http.MethodDelete, "/images/"+name, new(any))
-	if refusedWith(err, http.StatusNotFound) || refusedWith(err, http.StatusConflict) {
+	err := a.query(ctx, http.MethodDelete, "/images/"+name, new(any))
+	if hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusConflict) {
 		return nil
 	}
 	return err

@@ -19,13 +19,13 @@ const maxManifest = 4 << 20
 
 // archive is a set of images in the "docker save" format. Layers stay compressed, and shared layers are included once.
 type archive struct {
-	images []archived
+	images []archiveEntry
 	blobs  []imagespec.Descriptor
 	size   int64 // total size of the blobs
 }
 
 // archiveEntry is an entry of manifest.json.
-type archived struct {
+type archiveEntry struct {
 	Config           string
 	RepoTags, Layers []string
 }
@@ -54,7 +54,7 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 			a.blobs, a.size = append(a.blobs, b), a.size+b.Size
 		}
 	}
-	a.images = append(a.images, archived{Config: names[0], RepoTags: []string{image.Name}, Layers: names[1:]})
+	a.images = append(a.images, archiveEntry{Config: names[0], RepoTags: []string{image.Name}, Layers: names[1:]})
 	return nil
 }
 

@@ -29,13 +29,13 @@ type Images struct {
 
 // imagesRecord stores the images that Kubewright loaded, keyed by name. It is needed because Docker does not keep the
 // manifests of loaded images.
-var imagesRecord = resource.Record[map[string]loaded]{
+var imagesRecord = resource.Record[map[string]loadedImage]{
 	Path:      resource.Dir + "/docker-images.json",
 	IfRemoved: "the images will be left in Docker when the host is reset",
 }
 
 // loadedImage identifies an image that Kubewright loaded. It is the zero value while the load is in progress.
-type loaded struct {
+type loadedImage struct {
 	Manifest string `json:"manifest,omitempty"`
 	ID       string `json:"id,omitempty"` // Docker's image ID
 }
@@ -130,12 +130,12 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		return err
 	}
 	if brought == nil {
-		brought = map[string]loaded{}
+		brought = map[string]loadedImage{}
 	}
 	missing := slices.DeleteFunc(slices.Clone(i.Images),
 		func(want containerd.Image) bool { return before.Value(want.Name) == want.Manifest })
 	for _, image := range missing {
-		brought[image.Name] = loaded{}
+		brought[image.Name] = loadedImage{}
 	}
 	if err := imagesRecord.Write(env, brought); err != nil {
 		return err
@@ -148,7 +148,7 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		if err != nil {
 			return err
 		}
-		brought[image.Name] = loaded{Manifest: image.Manifest, ID: id}
+		brought[image.Name] = loadedImage{Manifest: image.Manifest, ID: id}
 	}
 	return imagesRecord.Write(env, brought)
 }
@@ -161,7 +161,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 		}
 	}
 	// Docker keeps the archive until it has unpacked all of it.
-	if err := resource.NeedRoom(env, i.Root, a.size*(containerd.UnpackedFactor+1), "the import"); err != nil {
+	if err := resource.RequireDiskSpace(env, i.Root, a.size*(containerd.UnpackedFactor+1), "the import"); err != nil {
 		return err
 	}
 	r, w := io.Pipe()
