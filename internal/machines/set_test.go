@@ -76,7 +76,7 @@ func TestOrderEndsWithTheAddresses(t *testing.T) {
 		}
 	}
 	if _, err := s.saveSpecs([]string{"one-more"}, UpOptions{}, "r"); err == nil ||
-		!strings.Contains(err.Error(), "no address left") {
+		!strings.Contains(err.Error(), "no free address") {
 		t.Error(err)
 	}
 }

@@ -122,8 +122,8 @@ func conflictingMAC(b []byte, own []net.HardwareAddr, a netip.Addr) net.Hardware
 	return net.HardwareAddr(bytes.Clone(b[8:14]))
 }
 
-func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr, wait time.Duration) (string,
-	error) {
+func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr,
+	wait time.Duration) (string, error) {
 	protocol := htons(unix.ETH_P_ARP)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(protocol))
 	if err != nil {

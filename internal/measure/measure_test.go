@@ -177,7 +177,8 @@ func TestConflict(t *testing.T) {
 		"short":                   {said(nil)[:27], nil},
 		"nothing":                 {nil, nil},
 	} {
-		if got := conflictingMAC(each.b, []net.HardwareAddr{{2, 0, 0, 0, 0, 9}, own}, a); got.String() != each.want.String() {
+		got := conflictingMAC(each.b, []net.HardwareAddr{{2, 0, 0, 0, 0, 9}, own}, a)
+		if got.String() != each.want.String() {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
 		}
 	}

@@ -75,8 +75,8 @@ const (
 
 // commonMTUs lists typical path MTUs in ascending order: the IPv4 and IPv6 minimums, Ethernet with various tunnels or
 // PPPoE, plain Ethernet, and jumbo frames.
-var commonMTUs = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472, 1476,
-	1480, 1492, 1500, 8900, 8950, 9000}
+var commonMTUs = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472,
+	1476, 1480, 1492, 1500, 8900, 8950, 9000}
 
 func (p *Path) measure(ctx context.Context) error {
 	mtu, err := routeMTU(p.To)

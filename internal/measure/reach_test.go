@@ -149,11 +149,11 @@ func TestReach(t *testing.T) {
 			"Success"},
 		{"unknown name", Target{At: at(unknown.LocalAddr()), Name: name}, NoName, "NameError"},
 		{"unresponsive server", Target{At: at(silent.LocalAddr()), Name: name}, NoAnswer,
-			"no answer; by TCP it is reached, so UDP does not pass"},
+			"no response; the server is reachable over TCP, so UDP is blocked"},
 		{"no server", Target{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: name}, Rejected,
-			"127.0.0.1 rejects it (connection refused)"},
+			"rejected by 127.0.0.1 (connection refused)"},
 		{"no server over IPv6", Target{At: netip.MustParseAddrPort("[::1]:2"), Name: name}, Rejected,
-			"::1 rejects it (connection refused)"},
+			"rejected by ::1 (connection refused)"},
 	}
 	var targets []Target
 	for _, c := range cases {

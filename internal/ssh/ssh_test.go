@@ -131,7 +131,8 @@ func TestLogin(t *testing.T) {
 	checkConnects(t, p.dialer(), target, "admin ran true")
 
 	target.Key = "" // root's key is not authorized for admin
-	checkDialFails(t, p.dialer(), target, LoginRefused, "admin may not log in", p.file("id_ed25519"), "authorized_keys")
+	checkDialFails(t, p.dialer(), target, LoginRefused, "authentication failed for admin",
+		p.file("id_ed25519"), "authorized_keys")
 	target.Key = "~/.ssh/nowhere"
 	checkDialFails(t, p.dialer(), target, Misconfigured, "~/.ssh/nowhere does not exist")
 }
@@ -141,7 +142,7 @@ func TestPassphrase(t *testing.T) {
 	p := newPerson(t)
 	_, key := newKeyWith(t, p.file("id_ed25519"), "open sesame")
 	s.allow("root", key)
-	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "it has a passphrase: add it to ssh-agent")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "protected by a passphrase: add it to ssh-agent")
 	asked := 0
 	p.config.Passphrase = func(_ context.Context, file string) ([]byte, error) {
 		asked++
@@ -165,7 +166,7 @@ func TestPassphrase(t *testing.T) {
 	}
 	checkConnects(t, p.dialer(), s.target(), "root ran true")
 	p.config.Passphrase = func(context.Context, string) ([]byte, error) { return []byte("?"), nil }
-	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "wrong three times")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "wrong passphrase entered three times")
 
 	// There is no prompt for a key that no host accepts.
 	newKeyWith(t, p.file("id_rsa"), "nobody asks")
@@ -188,7 +189,7 @@ func TestTooManyKeys(t *testing.T) {
 		config += fmt.Sprintf("  IdentityFile ~/.ssh/k%d\n", i)
 	}
 	p.write("config", config)
-	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "which key to use")
+	checkDialFails(t, p.dialer(), s.target(), LoginRefused, "Specify the key in the cluster file")
 }
 
 func TestAgent(t *testing.T) {
@@ -272,8 +273,8 @@ func TestFirstContact(t *testing.T) {
 	ask := p.config.FirstContact
 
 	p.config.FirstContact = nil
-	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown, ssh.FingerprintSHA256(s.key.PublicKey()), "--accept-new-host-keys",
-		"m1 ("+s.address+")")
+	checkDialFails(t, p.dialer(), s.target(), HostKeyUnknown, ssh.FingerprintSHA256(s.key.PublicKey()),
+		"--accept-new-host-keys", "m1 ("+s.address+")")
 	p.config.FirstContact = func(_ context.Context, f FirstContact) (bool, error) {
 		if f.Fingerprint != ssh.FingerprintSHA256(s.key.PublicKey()) || f.Address != s.address || f.Host != "m1" ||
 			f.KeyType != "ssh-ed25519" {
@@ -431,11 +432,11 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 		t.Errorf("the first caller got %v", err)
 	}
 	target.Bastion = "jump@" + bastion.address + ",jump@" + bastion.address
-	checkDialFails(t, d, target, Misconfigured, "through itself")
+	checkDialFails(t, d, target, Misconfigured, "its own bastion")
 	bastion.locked(func() { bastion.deaf = true })
 	bastion.drop()
 	target.Bastion = "jump@" + bastion.address
-	checkDialFails(t, d, target, Unreachable, "the bastion jump@"+bastion.address, "said nothing")
+	checkDialFails(t, d, target, Unreachable, "bastion jump@"+bastion.address, "handshake did not finish")
 }
 
 func TestBastion(t *testing.T) {
@@ -461,10 +462,10 @@ func TestBastion(t *testing.T) {
 	checkConnects(t, d, target, "root ran true")
 
 	target.Bastion = "nobody@" + bastion.address
-	checkDialFails(t, d, target, LoginRefused, "the bastion nobody@"+bastion.address)
+	checkDialFails(t, d, target, LoginRefused, "bastion nobody@"+bastion.address)
 	target.Bastion = "jump@" + bastion.address
 	target.Port = 1
-	checkDialFails(t, d, target, Unreachable, "through the bastion")
+	checkDialFails(t, d, target, Unreachable, "through bastion")
 }
 
 func TestUnreachable(t *testing.T) {
@@ -482,7 +483,7 @@ func TestUnreachable(t *testing.T) {
 	s := newServer(t)
 	s.locked(func() { s.deaf = true })
 	p.config.Timeout = 100 * time.Millisecond
-	checkDialFails(t, p.dialer(), s.target(), Unreachable, "said nothing")
+	checkDialFails(t, p.dialer(), s.target(), Unreachable, "handshake did not finish")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

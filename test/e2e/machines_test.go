@@ -114,7 +114,8 @@ func testList(t *testing.T, f fixture) {
 			t.Errorf("%+v", m)
 		}
 	}
-	if table := f.machines(t, "list"); strings.Count(table, "running") != fleetSize() || !strings.HasPrefix(table, "NAME") {
+	if table := f.machines(t, "list"); strings.Count(table, "running") != fleetSize() ||
+		!strings.HasPrefix(table, "NAME") {
 		t.Error(table)
 	}
 }
@@ -581,7 +582,8 @@ func testDownOne(t *testing.T, f fixture) {
 	address := f.address(t, "m2")
 	f.machines(t, "cut", "m2", "m3")
 	f.machines(t, "down", "m2")
-	if table := f.machines(t, "list"); strings.Contains(table, "m2") || strings.Count(table, "running") != fleetSize()-1 {
+	if table := f.machines(t, "list"); strings.Contains(table, "m2") ||
+		strings.Count(table, "running") != fleetSize()-1 {
 		t.Error(table)
 	}
 	f.machines(t, "up", "--count", "2", "--memory", "1G")

@@ -45,7 +45,7 @@ func TestLogReports(t *testing.T) {
 		t.Errorf("got %+v, %v with journalctl arguments %q", l, err, asked)
 	}
 	if _, err = look(container.LogReport{Name: "nothing.service", Lines: 5}); err == nil ||
-		!strings.Contains(err.Error(), "systemd knows no unit nothing.service") {
+		!strings.Contains(err.Error(), "systemd has no unit nothing.service") {
 		t.Error(err)
 	}
 
@@ -101,11 +101,11 @@ func TestLogReports(t *testing.T) {
 		container.LogReport
 		says string
 	}{
-		"none": {container.LogReport{Name: "none", Lines: 1}, "there are etcd, job, web"},
+		"none": {container.LogReport{Name: "none", Lines: 1}, "available containers: etcd, job, web"},
 		"no previous": {container.LogReport{Name: "web", Lines: 1, Previous: true},
-			"has ended, or it is cleared away; there is one that is running"},
-		"gone":           {container.LogReport{Name: "web", Lines: 1}, "/var/log/3 is not there"},
-		"invalid cursor": {container.LogReport{Name: "etcd", Lines: 1, After: "c2 x"}, "no cursor"},
+			"none has exited, or it was garbage-collected; the current container is running"},
+		"gone":           {container.LogReport{Name: "web", Lines: 1}, "/var/log/3 does not exist"},
+		"invalid cursor": {container.LogReport{Name: "etcd", Lines: 1, After: "c2 x"}, "invalid cursor"},
 	} {
 		if _, err := look(r.LogReport); err == nil || !strings.Contains(err.Error(), r.says) {
 			t.Errorf("%s: %v", name, err)
@@ -121,8 +121,8 @@ func TestLogReports(t *testing.T) {
 			got = append(got, l.Name+": "+strings.Join(l.Lines, "|")+l.Problem)
 		}
 	}
-	if want := "kernel: x, kubelet.service: x, job_job: crashes, web_web: its log /var/log/3 is not there: logs go " +
-		"with their containers, etcd: five, etcd.1: dies"; err != nil || strings.Join(got, ", ") != want {
+	if want := "kernel: x, kubelet.service: x, job_job: crashes, web_web: log file /var/log/3 does not exist: " +
+		"logs are deleted with their containers, etcd: five, etcd.1: dies"; err != nil || strings.Join(got, ", ") != want {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -44,7 +44,7 @@ func TestManifestCopies(t *testing.T) {
 	var says []string
 	for _, c := range r.Diff(o) {
 		says = append(says, c.What)
-		if !c.Disturbs || !strings.Contains(c.Why, "second manifest of kube-scheduler") {
+		if !c.Disturbs || !strings.Contains(c.Why, "duplicate manifest of kube-scheduler") {
 			t.Errorf("%+v", c)
 		}
 	}

@@ -69,7 +69,7 @@ func TestPodRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c := p.Trigger(observe(), []resource.ID{conf}); !c.Disturbs ||
-		c.String() != "restart (it reads /etc/kubernetes/scheduler.conf only when it starts)" {
+		c.String() != "restart (it reads /etc/kubernetes/scheduler.conf only at startup)" {
 		t.Errorf("got change %q, disruptive: %t", c, c.Disturbs)
 	}
 	if err := p.Apply(t.Context(), env, resource.Observed{}); err != nil || len(stopped) > 0 {

@@ -126,11 +126,11 @@ func TestPodsThatDoNotGo(t *testing.T) {
 				return resource.Output{Code: 1, Stderr: "context deadline exceeded"}, err
 			}
 		},
-			wrong: "1 containers run on: crictl rmp failed with code 1: context deadline exceeded; a restart of the " +
-				"machine ends them, too"},
+			wrong: "1 containers are still running: crictl rmp failed with exit code 1: context deadline exceeded; " +
+				"rebooting the machine also stops them"},
 		{name: "a container belongs to no Pod",
 			crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
-			wrong:  "1 containers run that are of no Pod: b"},
+			wrong:  "1 running containers belong to no Pod: b"},
 		{name: "a container is frozen", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
 			change: func(m *fake.Machine, env *resource.Env) {
 				m.SetCgroups("system.slice", "kubepods.slice", "kubepods.slice/frozen")
@@ -153,7 +153,8 @@ func TestPodsThatDoNotGo(t *testing.T) {
 				}
 				return nil
 			}
-		}, wrong: "2 containers run, and what could stop them does not: bad configuration; a restart"},
+		}, wrong: "cannot stop 2 running containers, because the container runtime does not start: " +
+			"bad configuration; rebooting"},
 		{name: "the runtime failed and no container runs", change: func(m *fake.Machine, env *resource.Env) {
 			m.SetUnit("runtime.service", "failed")
 			_ = env.Files.RemoveAll("/run/runtime/tasks")

@@ -77,7 +77,8 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return o, err
 	}
-	if _, unmarked := env.Files.Stat(r.To + spareMarker); taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
+	_, unmarked := env.Files.Stat(r.To + spareMarker)
+	if taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}

@@ -36,14 +36,14 @@ func TestRootMoves(t *testing.T) {
 		{name: "after an interruption", to: "/new", size: "1", root: "/new",
 			there: map[string]string{"/new/half": "", "/new/kubewright-spare-copy": ""}},
 		{name: "to a non-empty directory", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
-			err: "not an empty directory", root: "/old", podsStay: true},
-		{name: "into itself", to: "/old/in", size: "1", err: "outside of /old", root: "/old", podsStay: true},
+			err: "must be an empty directory", root: "/old", podsStay: true},
+		{name: "into itself", to: "/old/in", size: "1", err: "outside /old", root: "/old", podsStay: true},
 		{name: "to a small disk", to: "/new", size: "999999999", err: "are free", root: "/old", podsStay: true},
 		{name: "to a disk that would be full", to: "/new", size: "1", disk: 1 << 50, err: "15 %", root: "/old",
 			podsStay: true},
 		{name: "with containers in another namespace", to: "/new", size: "1", err: "namespace moby", root: "/old",
 			podsStay: true, there: map[string]string{path.Dir(pods.Tasks) + "/moby/c/pid": ""}},
-		{name: "the copy fails", to: "/new", size: "1", fails: "run cp", err: "stays in /old", root: "/old"},
+		{name: "the copy fails", to: "/new", size: "1", fails: "run cp", err: "keeps using /old", root: "/old"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)

@@ -28,8 +28,9 @@ func TestRuntimeChanges(t *testing.T) {
 		end             []string
 	}{
 		{name: "success", uses: containerdEndpoint, answers: true, end: []string{"a", "b"}},
-		{name: "the new runtime is down", err: "the Pods stay with docker", uses: dockerEndpoint},
-		{name: "a container does not stop", err: "1 containers run", uses: dockerEndpoint, answers: true, end: []string{"a"}},
+		{name: "the new runtime is down", err: "the Pods keep running in docker", uses: dockerEndpoint},
+		{name: "a container does not stop", err: "1 running containers", uses: dockerEndpoint, answers: true,
+			end: []string{"a"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)

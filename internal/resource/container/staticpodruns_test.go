@@ -39,7 +39,7 @@ func TestStaticPodRuns(t *testing.T) {
 		return c
 	}
 	healthy := []*cri.Container{aContainer("c1", exited, 0), aContainer("c2", running, 1)}
-	const notStarted = `the kubelet has not started etcd; "journalctl -u kubelet" says why`
+	const notStarted = `the kubelet has not started etcd; see "journalctl -u kubelet"`
 	for _, c := range []struct {
 		name       string
 		pods       []*cri.PodSandbox
@@ -55,27 +55,27 @@ func TestStaticPodRuns(t *testing.T) {
 			func(p *cri.PodSandbox) { p.Labels = nil })}, healthy, notStarted},
 		{"well", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, healthy, ""},
 		{"old Pod running", []*cri.PodSandbox{pod("p1", ready, "before", 1)}, healthy,
-			"etcd still runs by an older manifest"},
+			"etcd is still running with an older manifest"},
 		{"old Pod stopped", []*cri.PodSandbox{pod("p1", notReady, "before", 1)}, healthy, notStarted},
 		{"old and new Pod running",
 			[]*cri.PodSandbox{pod("p0", ready, "before", 1), pod("p1", ready, "now", 2)}, healthy, ""},
 		{"after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 10), pod("p0", notReady, "now", 9)}, healthy, ""},
 		{"stopped", []*cri.PodSandbox{pod("p1", notReady, "now", 1)}, healthy,
-			"the Pod of etcd stopped, and the kubelet has not started it again"},
+			"the etcd Pod stopped, and the kubelet has not restarted it"},
 		{"no container", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, nil,
-			`no container of etcd was started yet; its image may be missing: "journalctl -u kubelet" says more`},
+			`no container of etcd has started yet; its image may be missing; see "journalctl -u kubelet"`},
 		{"starting", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, []*cri.Container{aContainer("c3", created, 0)},
-			"the container etcd of etcd is being started"},
+			"container etcd of etcd is starting"},
 		{"crash", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, []*cri.Container{aContainer("c2", exited, 1),
 			aContainer("c1", exited, 0)},
-			"the container etcd of etcd ended with code 2, for the 2. time: b | a long line | no such flag"},
+			"container etcd of etcd exited with code 2 on attempt 2: b | a long line | no such flag"},
 		{"restarted just now", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{aContainer("c2", exited, 1), just(aContainer("c3", running, 2), time.Second)},
-			"the container etcd of etcd ended with code 2, for the 2. time, and was restarted just now: b | a long " +
+			"container etcd of etcd exited with code 2 on attempt 2, and has just been restarted: b | a long " +
 				"line | no such flag"},
 		{"being restarted", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{just(aContainer("c3", created, 2), time.Second), aContainer("c2", exited, 1)},
-			"the container etcd of etcd ended with code 2, for the 2. time, and was restarted just now: b | a long " +
+			"container etcd of etcd exited with code 2 on attempt 2, and has just been restarted: b | a long " +
 				"line | no such flag"},
 		{"restarted a while ago", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{aContainer("c2", exited, 1), just(aContainer("c3", running, 2), 11*time.Second)}, ""},
@@ -84,9 +84,9 @@ func TestStaticPodRuns(t *testing.T) {
 		{"clock set back", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{aContainer("c2", exited, 1), just(aContainer("c3", running, 2), -time.Hour)}, ""},
 		{"out of memory", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, []*cri.Container{aContainer("c4", exited, 0)},
-			"the container etcd of etcd ended with code 137 (OOMKilled)"},
+			"container etcd of etcd exited with code 137 (OOMKilled)"},
 		{"forgotten", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, []*cri.Container{aContainer("c5", exited, 0)},
-			"the container etcd of etcd ended"},
+			"container etcd of etcd exited"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := fake.New("m", nil)

@@ -40,11 +40,11 @@ func TestStaticPodsReport(t *testing.T) {
 	})
 	got, err := report.Look(t.Context(), env)
 	want := []container.StaticPodFound{
-		{Name: "broken", Unhealthy: "broken.yaml is no Pod", File: "broken.yaml", None: true},
+		{Name: "broken", Unhealthy: "broken.yaml is not a Pod manifest", File: "broken.yaml", None: true},
 		{Name: "kube-scheduler", Image: "old", File: "kube-scheduler-old.json", Copy: true, Ours: true},
 		{Name: "kube-scheduler", Image: "registry.k8s.io/kube-scheduler:v1.37.1", File: "kube-scheduler.yaml"},
 		{Name: "proxy", Image: "p", File: "proxy.yaml",
-			Unhealthy: `the kubelet has not started proxy; "journalctl -u kubelet" says why`},
+			Unhealthy: `the kubelet has not started proxy; see "journalctl -u kubelet"`},
 		{Name: "proxy", Image: "p", File: "proxy.yaml.bak", Copy: true},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {

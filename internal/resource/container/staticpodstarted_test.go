@@ -42,9 +42,9 @@ func TestStaticPodStarted(t *testing.T) {
 			Containers: []*cri.Container{aContainer}}, started, true, []string{"stop container c1",
 			"restart kubelet.service"}, ""},
 		{"restart does not help", &fake.Runtime{}, &fake.Runtime{}, true, []string{"restart kubelet.service"},
-			"did not start etcd within 1m15s"},
+			"still has not started etcd, 1m15s after"},
 		{"runtime stops", &fake.Runtime{}, nil, true, []string{"restart kubelet.service"},
-			"did not start etcd within 1m15s"},
+			"still has not started etcd, 1m15s after"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

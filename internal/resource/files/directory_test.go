@@ -107,7 +107,7 @@ func TestClearLeavesMounts(t *testing.T) {
 	}
 	mount(sub)
 	for _, name := range []string{dir, link} {
-		if err := tree.Clear(name); err == nil || !strings.Contains(err.Error(), "since something is mounted at "+sub) {
+		if err := tree.Clear(name); err == nil || !strings.Contains(err.Error(), "a file system is mounted at "+sub) {
 			t.Errorf("clearing %s: %v", name, err)
 		}
 	}

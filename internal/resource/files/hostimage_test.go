@@ -28,7 +28,7 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 		if err := damage(m.Files.At(program)); err != nil {
 			t.Fatal(err)
 		}
-		if got := m.Differs(t, h); len(got) != 1 || !strings.Contains(got[0], "bin/x in it is not") {
+		if got := m.Differs(t, h); len(got) != 1 || !strings.Contains(got[0], "bin/x has changed") {
 			t.Errorf("%s, the diff is %q", name, got)
 		}
 		if m.Apply(t, h); m.Files.Tree(t)[program] != "-rwxr-xr-x upper" {

@@ -60,7 +60,7 @@ func TestIdentityOfOthersStays(t *testing.T) {
 	}
 	resourcetest.Write(files.IdentityPath, `{"machine`)(t, m, env)
 	if _, err := (files.Identity{Cluster: "abc"}).Observe(t.Context(), env); err == nil ||
-		!strings.Contains(err.Error(), "is damaged") {
+		!strings.Contains(err.Error(), "is corrupt") {
 		t.Errorf("with a corrupt file: %v", err)
 	}
 }

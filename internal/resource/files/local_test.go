@@ -229,7 +229,7 @@ func TestLocalFilesStayBelowTheirRoot(t *testing.T) {
 func TestLocalOwners(t *testing.T) {
 	f, root := localFiles(t)
 	err := f.Write("/c", resource.Attributes{Mode: 0o644, Owner: "nobody-knows"}, strings.NewReader("x"))
-	if err == nil || !strings.Contains(err.Error(), "/etc/passwd has no nobody-knows") {
+	if err == nil || !strings.Contains(err.Error(), "/etc/passwd has no entry for nobody-knows") {
 		t.Errorf("an unknown owner: %v", err)
 	}
 	if names, err := f.List("/"); err != nil || !slices.Equal(names, []string{"etc"}) {

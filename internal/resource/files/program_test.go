@@ -51,8 +51,8 @@ func TestProgramComesAndGoes(t *testing.T) {
 	}
 
 	next := testProgram(t, m, "second")
-	if got := m.Differs(t, next); len(got) != 1 || got[0] != "content: of blob "+resource.ShortDigest(p.Blob)+
-		" → of blob "+resource.ShortDigest(next.Blob) {
+	if got := m.Differs(t, next); len(got) != 1 || got[0] != "content: from blob "+resource.ShortDigest(p.Blob)+
+		" → from blob "+resource.ShortDigest(next.Blob) {
 		t.Errorf("for another version, the diff is %q", got)
 	}
 	m.Apply(t, next)
@@ -92,7 +92,7 @@ func TestProgramPutsBackWhatWasThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	was := m.Files.Tree(t)
-	if got := m.Differs(t, p); len(got) != 3 || !strings.Contains(got[0], "it is not what Kubewright installed") ||
+	if got := m.Differs(t, p); len(got) != 3 || !strings.Contains(got[0], "not the one that Kubewright installed") ||
 		got[2] != "command two: link to elsewhere → link to many" {
 		t.Errorf("the diff is %q", got)
 	}
@@ -199,7 +199,7 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 		{"disk full", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{good[0], strings.Repeat("x", 5000)}))
 		}, 4096,
-			"program many needs 4.883KiB in /usr/local/bin, where only 4KiB are free"},
+			"program many needs 4.883KiB in /usr/local/bin, but only 4KiB are free"},
 		{"damaged", func(t *testing.T, m *resourcetest.RootMachine) string {
 			d := m.Blobs.Add(resourcetest.ArchiveOf(t, good))
 			m.Blobs.Damaged = []string{d}
@@ -210,16 +210,16 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 			return m.Blobs.Add(b[:len(b)-20])
 		}, 1 << 30, "unexpected EOF"},
 		{"blob missing", func(*testing.T, *resourcetest.RootMachine) string { return "sha256:0" }, 1 << 30,
-			"getting program many"},
+			"fetching program many"},
 		{"another program", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"usr/bin/sh", ""}))
-		}, 1 << 30, "holds usr/bin/sh, not usr/local/bin/many"},
+		}, 1 << 30, "contains usr/bin/sh instead of usr/local/bin/many"},
 		{"two programs", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, good, [2]string{"usr/bin/sh", ""}))
-		}, 1 << 30, "holds usr/bin/sh besides"},
+		}, 1 << 30, "contains usr/bin/sh in addition to"},
 		{"none", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"usr/", ""}))
-		}, 1 << 30, "holds no file"},
+		}, 1 << 30, "contains no file"},
 		{"not an archive", func(_ *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add([]byte("no archive at all"))
 		}, 1 << 30, "unpacking program many"},

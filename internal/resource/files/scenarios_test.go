@@ -29,7 +29,7 @@ var scenarios = []resourcetest.Scenario{
 			}
 		}},
 	{Name: "directory in place of a file", Resource: files.Directory{Path: "/data"},
-		Machine: resourcetest.Write("/data", "x"), Blocked: "/data is a file; move it away"},
+		Machine: resourcetest.Write("/data", "x"), Blocked: "/data is a file, not a directory; move it away"},
 	{Name: "own program", Resource: files.OwnProgram{Path: "/usr/local/bin/own"},
 		Changes: []string{"present: absent → present"}},
 	{Name: "own program of another version", Resource: files.OwnProgram{Path: "/usr/local/bin/own"},
@@ -65,10 +65,10 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"content"}},
 	{Name: "block without an end marker", Resource: files.Block{Path: "/etc/hosts", Name: "hosts"},
 		Machine: resourcetest.Write("/etc/hosts", "# BEGIN kubewright hosts\n1.1.1.1 x\n"),
-		Blocked: `without "# END kubewright hosts"`},
+		Blocked: `but not "# END kubewright hosts"`},
 	{Name: "identity", Resource: files.Identity{Cluster: "abc", ClusterName: "prod"},
 		Changes: []string{"cluster: none → prod"}},
 	{Name: "identity of another cluster", Resource: files.Identity{Cluster: "abc", ClusterName: "prod"},
 		Machine: resourcetest.Write(files.IdentityPath, `{"cluster":"xyz","clusterName":"test"}`),
-		Blocked: "belongs to the cluster test (xyz)"},
+		Blocked: "belongs to cluster test (xyz)"},
 }

@@ -366,7 +366,8 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 }
 
 // removeRules removes rules that Kubewright added. A rule that was already open before stays open.
-func (f FirewallPorts) removeRules(ctx context.Context, env *resource.Env, rules []rule, in addedRules, o resource.Observed) error {
+func (f FirewallPorts) removeRules(ctx context.Context, env *resource.Env, rules []rule, in addedRules,
+	o resource.Observed) error {
 	if f.Tool != "ufw" {
 		err := firewalld(ctx, env, firewalldCommand(o), in.Zone, "remove", rules, in.Was)
 		if errors.Is(err, fs.ErrNotExist) {

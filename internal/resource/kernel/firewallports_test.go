@@ -131,15 +131,15 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 		asked       string // the firewall's expected listing afterwards
 	}{
 		{"firewalld", firewalld, []string{"22/tcp", "2379-2380/tcp", "6443/tcp"}, []string{"6443/tcp"},
-			[]string{"port 2379-2380/tcp: open → closed (Kubewright let it in, and nothing needs it any more)"},
+			[]string{"port 2379-2380/tcp: open → closed (opened by Kubewright and no longer needed)"},
 			"22/tcp 6443/tcp"},
 		{"firewalld", firewalld, []string{"30000-32767/tcp"}, []string{"30000-31000/tcp"},
-			[]string{"port 30000-32767/tcp: open → closed (Kubewright let it in, and nothing needs it any more)"},
+			[]string{"port 30000-32767/tcp: open → closed (opened by Kubewright and no longer needed)"},
 			"22/tcp 30000-31000/tcp"},
 		{"firewalld", firewalld, []string{"6443/tcp"}, []string{"6443/tcp", "10250/tcp"},
 			[]string{"port 10250/tcp: closed → open"}, "10250/tcp 22/tcp 6443/tcp"},
 		{"ufw", ufw, []string{"22/tcp", "6443/tcp", "10250/tcp"}, []string{"6443/tcp"},
-			[]string{"port 10250/tcp: open → closed (Kubewright let it in, and nothing needs it any more)"},
+			[]string{"port 10250/tcp: open → closed (opened by Kubewright and no longer needed)"},
 			"ufw allow 22/tcp\nufw deny 6443/tcp\nufw allow 6443/tcp0\nufw allow 6443/tcp comment 'kubewright'"},
 	} {
 		m := fake.New("m", nil)
@@ -201,7 +201,7 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	}
 	before := m.State()
 	if err := resource.Ensure(t.Context(), env, f); err == nil || !strings.Contains(err.Error(), "reading "+record) ||
-		!strings.Contains(err.Error(), "remove it, and what was let in stays so") {
+		!strings.Contains(err.Error(), "remove the file, but then the ports that Kubewright opened stay open") {
 		t.Errorf("got %v", err)
 	}
 	if after := m.State(); !maps.Equal(before, after) {

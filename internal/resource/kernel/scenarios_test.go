@@ -36,7 +36,7 @@ var scenarios = []resourcetest.Scenario{
 				m.SetSwaps(resource.SwapArea{Path: "/swap", Size: 1 << 30})
 				m.DeclareUnit("swap.swap", true, true)
 			})), Changes: []string{"/swap: 1GiB of swap → off", "swap.swap: active enabled → off"}},
-	{Name: "swap of the container host", Resource: kernel.Swap{}, Note: "for its owner to say",
+	{Name: "swap of the container host", Resource: kernel.Swap{}, Note: "only the host's owner can change that",
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.SetShared(true)
 			m.SetSwaps(resource.SwapArea{Path: "/dev/sda2", Size: 1 << 30})
@@ -71,7 +71,7 @@ var scenarios = []resourcetest.Scenario{
 			m.DeclareSysctl("a.b", "0", "mod")
 		}, Changes: []string{"value: 0 → 1"}},
 	{Name: "sysctl that is missing", Resource: kernel.Sysctl{Name: "a.b", Value: "1"},
-		Blocked: "this kernel has no a.b"},
+		Blocked: "this kernel has no parameter a.b"},
 	{Name: "optional sysctl that is missing", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
 		Optional: "it is only faster"},
 		Note: "it is only faster"},
@@ -79,7 +79,7 @@ var scenarios = []resourcetest.Scenario{
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.DeclareSysctl("a.b", "0", "")
 			m.LockSysctl("a.b", "mounted read-only", nil)
-		}), Blocked: "it is 0 and cannot be set to 1: mounted read-only"},
+		}), Blocked: "the value is 0 and cannot be set to 1: mounted read-only"},
 	{Name: "optional sysctl that is read-only", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
 		Optional: "it is only faster"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
@@ -105,7 +105,7 @@ var scenarios = []resourcetest.Scenario{
 			resourcetest.Write("/etc/selinux/config",
 				"# SELINUX= is the mode\nSELINUX=enforcing \nSELINUXTYPE=targeted\n"),
 			setenforce),
-		Changes: []string{"mode: enforcing → permissive", "mode after a boot: enforcing → permissive"}},
+		Changes: []string{"mode: enforcing → permissive", "mode at boot: enforcing → permissive"}},
 	{Name: "SELinux disabled at boot", Resource: kernel.SELinux{Mode: "permissive"},
 		Machine: resourcetest.All(resourcetest.Write("/sys/fs/selinux/enforce", "1"),
 			resourcetest.Write("/etc/selinux/config", "SELINUX=disabled"), setenforce),

@@ -54,7 +54,7 @@ func TestSysctlThatRefuses(t *testing.T) {
 		}
 		strict := kernel.Sysctl{Name: "a.b", Value: "1"}
 		err := resource.Ensure(t.Context(), env, strict)
-		if err == nil || !strings.Contains(err.Error(), "cannot be set to 1 here") {
+		if err == nil || !strings.Contains(err.Error(), "cannot set kernel parameter a.b to 1 on this machine") {
 			t.Errorf("%v: for a required parameter, got %v", refusal, err)
 		}
 	}

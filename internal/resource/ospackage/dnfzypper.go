@@ -85,8 +85,8 @@ func parseDnf(out string) (t transaction) {
 		switch f := strings.Fields(line); {
 		case len(f) == 0:
 		case line[0] != ' ':
-			section = map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs, "Downgrading": &t.installs,
-				"Removing": &t.removals}[strings.TrimSuffix(f[0], ":")]
+			section = map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs,
+				"Downgrading": &t.installs, "Removing": &t.removals}[strings.TrimSuffix(f[0], ":")]
 		case section == nil:
 		case line[1] != ' ':
 			*section = append(*section, f[0])

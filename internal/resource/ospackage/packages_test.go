@@ -60,9 +60,9 @@ func TestRepositoryOfABundle(t *testing.T) {
 		room                      uint64
 	}{
 		{name: "intact", want: "<nil>"},
-		{name: "a file elsewhere", file: "srv/other", want: "holds /srv/other, which is no file below " + testDir},
+		{name: "a file elsewhere", file: "srv/other", want: "contains /srv/other, which is not a regular file below " + testDir},
 		{name: "damaged list", damaged: "list", want: "reading the package repository"},
-		{name: "damaged package", damaged: "deb", want: "getting the package a.deb"},
+		{name: "damaged package", damaged: "deb", want: "fetching package a.deb"},
 		{name: "full disk", room: 8192, want: "installing packages needs 8.003KiB in /usr"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

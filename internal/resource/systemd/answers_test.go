@@ -22,7 +22,7 @@ func TestAnswers(t *testing.T) {
 		{"well", resource.Output{Stdout: "fine"}, ""},
 		{"errors first", resource.Output{Code: 1, Stdout: "out", Stderr: "first\nlast \n"}, "it: last"},
 		{"only output", resource.Output{Code: 1, Stdout: "first\nout\n"}, "it: out"},
-		{"silent", resource.Output{Code: 1}, "it: it said nothing"},
+		{"silent", resource.Output{Code: 1}, "it: no output"},
 	} {
 		m := fake.New("m", nil)
 		m.SetProgram("ask", func(_ context.Context, cmd resource.Command) (resource.Output, error) {
@@ -50,7 +50,7 @@ func TestAnswersInTime(t *testing.T) {
 			return resource.Output{}, ctx.Err()
 		})
 		p := systemd.Answers{Name: "it", Command: []string{"ask"}}
-		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it does not answer within 5s" {
+		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it did not respond within 5s" {
 			t.Errorf("got %q, %v", why, err)
 		}
 		ended, cancel := context.WithCancel(t.Context())

@@ -35,7 +35,7 @@ func TestHTTPAnswers(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", why, err, want)
 		}
 	}
-	check("etcd cannot be asked yet: ")
+	check("cannot check etcd yet: ")
 	put("/pki/ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	check("")
 	status, said = 503, "[+]ping ok\n[-]serializable_read failed: no leader\n"
@@ -48,7 +48,7 @@ func TestHTTPAnswers(t *testing.T) {
 	p.ServerName = "etcd.example.org"
 	check("certificate is valid for")
 	p.ServerName, p.Certificate = "", "/pki/client"
-	check("etcd cannot be asked yet: ")
+	check("cannot check etcd yet: ")
 	put("/pki/client.crt", "x")
 	put("/pki/client.key", "tiger")
 	if why, err := p.Check(t.Context(), env); err == nil || strings.Contains(err.Error(), "tiger") {

@@ -43,7 +43,7 @@ var scenarios = []resourcetest.Scenario{
 		}},
 	{Name: "unit that is absent and should be off", Resource: systemd.Unit{Name: "a.service"}},
 	{Name: "unit whose file changed", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
-		Changes: []string{"daemon-reload (its file changed since systemd read it)"},
+		Changes: []string{"daemon-reload (the unit file changed since systemd loaded it)"},
 		Machine: resourcetest.All(resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText),
 			func(t *testing.T, m *fake.Machine, env *resource.Env) {
 				if err := errors.Join(env.Systemd.Enable(t.Context(), "a.service"), env.Systemd.Start(t.Context(),

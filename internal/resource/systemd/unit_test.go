@@ -85,7 +85,7 @@ func TestUnitReloads(t *testing.T) {
 	running := resource.Observed{State: resource.Present, Values: map[string]string{"active": "active"},
 		Pending: []resource.ID{config}}
 	if c := u.Trigger(running, []resource.ID{config}); c.What != "reload" || c.Disturbs ||
-		c.Why != "because /etc/a.toml changed and it was not reloaded since" {
+		c.Why != "because /etc/a.toml changed and the unit has not been reloaded since" {
 		t.Errorf("%+v", c)
 	}
 	if c := u.Trigger(running, []resource.ID{config, file}); c.What != "restart" || !c.Disturbs {
@@ -107,9 +107,9 @@ func TestUnitTrigger(t *testing.T) {
 		{resource.Observed{State: resource.Present, Values: active}, []resource.ID{a, b}, "because /a, /b change",
 			true},
 		{resource.Observed{State: resource.Present, Values: active, Pending: []resource.ID{b}}, []resource.ID{b},
-			"because /b changed and it was not restarted since", true},
+			"because /b changed and the unit has not been restarted since", true},
 		{resource.Observed{State: resource.Present, Values: active, Pending: []resource.ID{b}}, []resource.ID{a, b},
-			"because /a changes, and because /b changed and it was not restarted since", true},
+			"because /a changes, and because /b changed and the unit has not been restarted since", true},
 		{resource.Observed{State: resource.Present, Values: map[string]string{"active": "failed"}}, []resource.ID{a},
 			"because /a changes", false},
 		{resource.Observed{State: resource.Absent}, []resource.ID{a}, "because /a changes", false},
@@ -151,7 +151,7 @@ func TestUnitThatCannotBeEnabled(t *testing.T) {
 func TestUnitThatIsNotThere(t *testing.T) {
 	u := systemd.Unit{Name: "a.service", Active: true}
 	err := u.Apply(t.Context(), fake.New("m", nil).Env(nil), resource.Observed{})
-	if err == nil || !strings.Contains(err.Error(), "systemd knows no unit a.service") {
+	if err == nil || !strings.Contains(err.Error(), "systemd unit a.service not found") {
 		t.Errorf("got error %v", err)
 	}
 }
@@ -197,11 +197,11 @@ func TestUnitThatCrashes(t *testing.T) {
 		m.SetUnit("a.service", "activating", "Error: unknown flag: --no-such-flag")
 		m.SetCrashes("a.service", 2, 1)
 		check("between two attempts",
-			"a.service is activating, and ended with code 1, for the 3. time: unknown flag: --no-such-flag")
+			"a.service is activating and exited with code 1 on attempt 3: unknown flag: --no-such-flag")
 		m.SetUnit("a.service", "active")
 		m.SetCrashes("a.service", 3, 0)
 		check("when it was restarted",
-			"a.service ended, for the 3. time, and was restarted just now: unknown flag: --no-such-flag")
+			"a.service is crash-looping (restart count 3) and has just been restarted: unknown flag: --no-such-flag")
 		time.Sleep(11 * time.Second)
 		check("when it has run for longer than the pause", "")
 	})

@@ -387,7 +387,8 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			}
 		}
 	}
-	if err := resource.RequireDiskSpace(env, cmp.Or(i.Root, "/var/lib/containerd"), room, "loading images"); err != nil {
+	if err := resource.RequireDiskSpace(env, cmp.Or(i.Root, "/var/lib/containerd"), room,
+		"loading images"); err != nil {
 		return err
 	}
 	if err := env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, from.open); err != nil {

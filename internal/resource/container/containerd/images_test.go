@@ -257,7 +257,8 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 		{"unpinned", func(c *testContainerd) { c.images["r/b:1"].labels = nil }, "r/b:1: not pinned → pinned", nil},
 		{"name points to another image", func(c *testContainerd) { c.images["r/a:1"].digest = b.Manifest },
 			"r/a:1: " + resource.ShortDigest(b.Manifest) + " → " + resource.ShortDigest(a.Manifest), nil},
-		{"incomplete", func(c *testContainerd) { delete(c.content, c.storeMetadata(a.Manifest).Config.Digest.String()) },
+		{"incomplete",
+			func(c *testContainerd) { delete(c.content, c.storeMetadata(a.Manifest).Config.Digest.String()) },
 			"r/a:1: incomplete → complete", nil},
 		{"not unpacked", func(c *testContainerd) { delete(c.layers, c.storeMetadata(b.Manifest).Layers[1].Chain) },
 			"r/b:1: not unpacked → complete", []string{"of b"}},
@@ -355,7 +356,7 @@ func TestImagesThatAreNotNeededAnyMoreAreUnpinned(t *testing.T) {
 	before := m.Apply(t, Images{Images: []Image{a1}})
 	next := Images{Images: []Image{a2}}
 	if got := m.Differs(t, next); len(got) != 2 ||
-		got[1] != "r/a:1: pinned → not pinned (nothing asks for it any more)" {
+		got[1] != "r/a:1: pinned → not pinned (no longer needed)" {
 		t.Errorf("the diff is %q", got)
 	}
 	m.Apply(t, next)
@@ -400,7 +401,7 @@ func TestImagesWithoutContainerd(t *testing.T) {
 			_ = m.Files.Mkdir("/var/lib/containerd", resource.Attributes{Mode: 0o700})
 		}, false, ""},
 		{"broken", func(_ *resourcetest.RootMachine, c *testContainerd) { c.broken = true }, false,
-			"asking for images: the database is broken; \"journalctl -u containerd\" may say more"},
+			"listing images: the database is broken; see \"journalctl -u containerd\""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := resourcetest.NewRootMachine(t)
@@ -432,7 +433,7 @@ func TestImagesOfAContainerdThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := resourcetest.NewRootMachine(t)
 		newContainerd(t, m).hangs = true
-		const want = "containerd at /run/containerd/containerd.sock does not say within 30s which images it has"
+		const want = "containerd at /run/containerd/containerd.sock did not list its images within 30s"
 		if _, err := (Images{Images: []Image{imageWith(t, m, "r/a:1", "one")}}).Observe(t.Context(),
 			m.Env); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Observe returned %v", err)
@@ -472,10 +473,10 @@ func TestImagesThatCannotBeSent(t *testing.T) {
 		set  func(m *resourcetest.RootMachine)
 		want string
 	}{
-		{"no manifest", func(m *resourcetest.RootMachine) { clear(m.Blobs.Content) }, "r/a:1: getting its manifest: "},
+		{"no manifest", func(m *resourcetest.RootMachine) { clear(m.Blobs.Content) }, "r/a:1: fetching the manifest: "},
 		{"a layer is missing", func(m *resourcetest.RootMachine) {
 			delete(m.Blobs.Content, resource.DigestOf([]byte("one")))
-		}, "loading images: getting the blob " + resource.DigestOf([]byte("one"))},
+		}, "loading images: fetching blob " + resource.DigestOf([]byte("one"))},
 		{"a layer is damaged", func(m *resourcetest.RootMachine) {
 			m.Blobs.Damaged = []string{resource.DigestOf([]byte("one"))}
 		}, resourcetest.ErrDamaged.Error()},

@@ -35,7 +35,8 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 	for _, size := range sizes {
 		progress.Total += size
 	}
-	if err := resource.RequireDiskSpace(env, dir, progress.Total*(1+containerd.UnpackedFactor), "loading images"); err != nil {
+	if err := resource.RequireDiskSpace(env, dir, progress.Total*(1+containerd.UnpackedFactor),
+		"loading images"); err != nil {
 		return nil, err
 	}
 	for d := range sizes {
