@@ -73,7 +73,8 @@ func Remove(ctx context.Context, config *tls.Config, member, id string) error {
 // UpdatePeers changes a member's peer URLs. Its errors include ErrNotFound and ErrExists.
 func UpdatePeers(ctx context.Context, config *tls.Config, member, id string, peerURLs []string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
-		_, err := call(ctx, pb.NewClusterClient(c).MemberUpdate, &pb.MemberUpdateRequest{ID: number, PeerURLs: peerURLs})
+		_, err := call(ctx, pb.NewClusterClient(c).MemberUpdate, &pb.MemberUpdateRequest{ID: number,
+			PeerURLs: peerURLs})
 		return err
 	})
 }

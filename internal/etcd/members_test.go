@@ -111,7 +111,8 @@ func TestRefusals(t *testing.T) {
 	if err := said("etcdserver: no leader")(); err == nil || err.Error() != "no leader" {
 		t.Errorf("unclassified error = %v", err)
 	}
-	if err := etcd.Remove(ctx, config, cp1, "cp2"); err == nil || !strings.Contains(err.Error(), "no ID") ||
+	if err := etcd.Remove(ctx, config, cp1, "cp2"); err == nil ||
+		!strings.Contains(err.Error(), "invalid etcd member ID") ||
 		len(c.Members()) != 3 {
 		t.Errorf("a name was accepted as an ID: %v", err)
 	}
@@ -132,8 +133,8 @@ func TestMembersWithoutAQuorum(t *testing.T) {
 	if list, err := etcd.Members(t.Context(), config, c.URL("cp1")); err == nil {
 		t.Errorf("with one of three members: got %+v, want an error", list)
 	}
-	if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp1")); err != nil || len(s.Members) != 3 || s.Leader != "" ||
-		s.Unhealthy != "no leader" {
+	if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp1")); err != nil || len(s.Members) != 3 ||
+		s.Leader != "" || s.Unhealthy != "no leader" {
 		t.Errorf("status without quorum = %+v, %v", s, err)
 	}
 }

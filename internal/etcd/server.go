@@ -36,7 +36,8 @@ type Server struct {
 // QueryServer returns a member's status and the number of keys below a prefix ("/registry").
 func QueryServer(ctx context.Context, config *tls.Config, at, prefix string) Server {
 	s := Server{URL: at}
-	if err := withConnection(config, at, func(c *grpc.ClientConn) error { return s.query(ctx, c, prefix) }); err != nil {
+	err := withConnection(config, at, func(c *grpc.ClientConn) error { return s.query(ctx, c, prefix) })
+	if err != nil {
 		s.Unhealthy = err.Error()
 	}
 	return s

@@ -358,8 +358,8 @@ func (c *Client) noteFailure(err error) error {
 	}
 	c.lost.Store(true)
 	if code == 0 {
-		return &UnreachableError{Reasons: []string{c.Server + ": it was ready, but then failed: " + rootCause(err).Error()},
-			Before: true}
+		reason := c.Server + ": it was ready, but then failed: " + rootCause(err).Error()
+		return &UnreachableError{Reasons: []string{reason}, Before: true}
 	}
 	return err
 }

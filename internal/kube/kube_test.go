@@ -151,7 +151,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 		t.Fatalf("error = %v", err)
 	}
 	for i, want := range []string{closed + ": connect: connection refused",
-		a.Address + ": it is not ready: etcd failed", quiet + ": it does not answer within 2s", other.Address +
+		a.Address + ": it is not ready: etcd failed", quiet + ": no response within 2s", other.Address +
 			": it is not ready"} {
 		if !strings.Contains(u.Reasons[i], want) {
 			t.Errorf("%q lacks %q", u.Reasons[i], want)

@@ -192,8 +192,8 @@ func withoutTokens(line string) string {
 func maskWords(line string) string {
 	line = withoutTokens(line)
 	return hideMatches(line, secretPatterns().word.FindAllStringIndex(line, -1), func(from, to int) bool {
-		known := secretPatterns().digest.MatchString(line[:from]) || secretPatterns().sshType.MatchString(line[:from]) &&
-			strings.HasPrefix(line[from:to], "AAAA")
+		known := secretPatterns().digest.MatchString(line[:from]) ||
+			secretPatterns().sshType.MatchString(line[:from]) && strings.HasPrefix(line[from:to], "AAAA")
 		return !known && slices.ContainsFunc(strings.Split(strings.TrimRight(line[from:to], "="), "/"), looksRandom)
 	})
 }

@@ -29,7 +29,7 @@ func TestRecord(t *testing.T) {
 		if err := env.Files.Write(record.Path, resource.Attributes{}, strings.NewReader(damaged)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := record.Read(env); err == nil || !strings.HasSuffix(err.Error(), "remove it, and all stays") {
+		if _, err := record.Read(env); err == nil || !strings.HasSuffix(err.Error(), "you can remove the file, but then all stays") {
 			t.Errorf("the record %q: %v", damaged, err)
 		}
 		if got, err := cache.Read(env); err != nil || got != (pair{}) {

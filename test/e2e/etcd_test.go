@@ -182,11 +182,12 @@ func TestEtcdWithUsers(t *testing.T) {
 		must(t, file("etcdctl"), append([]string{"--endpoints=" + e.urls[0], "--cacert=" + file("ca.crt"),
 			"--cert=" + file("root.crt"), "--key=" + file("root.key")}, strings.Fields(args)...)...)
 	}
-	if s := etcd.QueryServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" || s.Cluster == "" ||
-		s.ID == "" || s.Holds != 1 {
+	if s := etcd.QueryServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" ||
+		s.Cluster == "" || s.ID == "" || s.Holds != 1 {
 		t.Errorf("with an API server's permissions: got %+v", s)
 	}
-	if s := etcd.QueryServer(t.Context(), e.as(t, "other"), e.urls[0], "/registry"); s.Unhealthy != "permission denied" {
+	other := e.as(t, "other")
+	if s := etcd.QueryServer(t.Context(), other, e.urls[0], "/registry"); s.Unhealthy != "permission denied" {
 		t.Errorf("without permissions: got %+v", s)
 	}
 }

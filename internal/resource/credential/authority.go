@@ -71,8 +71,8 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if a.crt().observed(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) &&
-		!a.outdated(&o, a.crt(), certificate) {
+	if a.crt().observed(o).State == resource.Present && o.Blocked == "" &&
+		!pki.Same(certificate, []byte(a.Certificate)) && !a.outdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
 			"%s is a different CA (%s) from the cluster's (%s). If the host belongs to another cluster, reset it "+
 				"from that cluster first; otherwise move the file and its key away",

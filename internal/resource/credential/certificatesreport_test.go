@@ -41,8 +41,7 @@ func TestCertificatesReport(t *testing.T) {
 			t.Errorf("got %+v", c)
 		}
 	}
-	want := "/etc/kubernetes/pki/ca.crt kubernetes |/etc/kubernetes/pki/etcd/server.crt  it holds no " +
-		"certificate|/etc/kubernetes/admin.conf kubernetes-admin "
+	want := "/etc/kubernetes/pki/ca.crt kubernetes |/etc/kubernetes/pki/etcd/server.crt  the file contains no certificate|/etc/kubernetes/admin.conf kubernetes-admin "
 	if strings.Join(got, "|") != want {
 		t.Errorf("got %q", got)
 	}

@@ -198,7 +198,7 @@ var scenarios = []resourcetest.Scenario{
 		Machine:  resourcetest.All(withCA, put(pkiDir+"/ca.key", 0o600, string(resourcetest.Ours().Key)))},
 	{Name: "another CA",
 		Resource: credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate)},
-		Machine:  put(pkiDir+"/ca.crt", 0o644, string(foreignCA().Certificate)), Blocked: "ca.crt is another CA"},
+		Machine:  put(pkiDir+"/ca.crt", 0o644, string(foreignCA().Certificate)), Blocked: "ca.crt is a different CA"},
 	{Name: "key of another CA",
 		Resource: credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate), Key: true},
 		Machine:  put(pkiDir+"/ca.key", 0o600, string(foreignCA().Key)),
@@ -211,7 +211,7 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "existing shared file", Resource: serviceAccount,
 		Machine: put(serviceAccount.Path, 0o600, resourcetest.Shared)},
 	{Name: "shared file of another cluster", Resource: serviceAccount, Machine: put(serviceAccount.Path, 0o600,
-		"another key"), Blocked: "sa.key is not that of the cluster"},
+		"another key"), Blocked: "sa.key does not belong to this cluster"},
 
 	{Name: "certificate", Resource: apiCertificate, Machine: withCA,
 		Changes: []string{"present: absent → present"}},
@@ -220,19 +220,19 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "certificate near expiry", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(resourcetest.Ours, apiRequest, resourcetest.Year*3/4)),
 		Changes: []string{"renewed (it expires on " + expiry(resourcetest.Year*3/4) +
-			", and less than a third of its time is left)"}},
+			", and less than a third of its lifetime is left)"}},
 	{Name: "certificate of another CA", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(foreignCA, apiRequest, 0)),
-		Changes: []string{"renewed (it is of another CA)"}},
+		Changes: []string{"renewed (it was signed by a different CA)"}},
 	{Name: "certificate of another server", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(resourcetest.Ours, adminRequest, 0)),
-		Changes: []string{"renewed (it is for kubernetes-admin, not for kube-apiserver)"}},
+		Changes: []string{"renewed (it was issued for kubernetes-admin instead of kube-apiserver)"}},
 	{Name: "certificate with another key", Resource: apiCertificate,
-		Changes: []string{"renewed (its key is another's)"},
+		Changes: []string{"renewed (it does not match its private key)"},
 		Machine: resourcetest.All(withCA, certificateOnMachine(resourcetest.Ours, apiRequest, 0),
 			put(apiCertificate.Path+".key", 0o600, string(resourcetest.Ours().Key)))},
 	{Name: "certificate without its key", Resource: apiCertificate,
-		Changes: []string{"renewed (there is no private key in PEM form)"},
+		Changes: []string{"renewed (no PEM private key found)"},
 		Machine: resourcetest.All(withCA,
 			put(apiCertificate.Path+".crt", 0o644, string(resourcetest.Ours().Certificate)))},
 	{Name: "certificate with a world-readable key", Resource: apiCertificate,
@@ -251,16 +251,16 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "kubeconfig near expiry", Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine(server, resourcetest.Year*3/4, "")),
 		Changes: []string{"renewed (it expires on " + expiry(resourcetest.Year*3/4) +
-			", and less than a third of its time is left)"}},
+			", and less than a third of its lifetime is left)"}},
 	{Name: "kubeconfig for another server", Resource: admin, Machine: resourcetest.All(withCA,
 		adminOnMachine("https://x:1", 0, "")),
-		Changes: []string{"content (it leads to https://x:1, not to " + server + ")"}},
+		Changes: []string{"content (it points to https://x:1 instead of " + server + ")"}},
 	{Name: "kubeconfig that was edited", Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine(server, 0, "# mine\n")),
 		Changes: []string{"content (it was edited)"}},
 	{Name: "invalid kubeconfig", Resource: admin,
 		Machine: resourcetest.All(withCA, put(admin.Path, 0o600, "kind: [")),
-		Changes: []string{"renewed (it cannot be read as a kubeconfig)"}},
+		Changes: []string{"renewed (it is not a valid kubeconfig)"}},
 	{Name: "kubeconfig with a link", Resource: admin, Changes: []string{"type of the file: link → file"},
 		Machine: resourcetest.All(withCA, adminOnMachine(server, 0, ""), func(t *testing.T, m *fake.Machine,
 			env *resource.Env) {
@@ -278,15 +278,15 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "kubelet's identity that expired", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp1", 2*resourcetest.Year), withKubeletConf("https://x:1")),
 		Changes: []string{"renewed (it expired on " + expiry(2*resourcetest.Year) + ")",
-			"kubelet.conf (it leads to https://x:1, not to " + server + ")"}},
+			"kubelet.conf (it points to https://x:1 instead of " + server + ")"}},
 	{Name: "kubelet's identity of another node", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp2", 0), withKubeletConf(server)),
-		Changes: []string{"renewed (it is for system:node:cp2, not for system:node:cp1)"}},
+		Changes: []string{"renewed (it was issued for system:node:cp2 instead of system:node:cp1)"}},
 	{Name: "kubelet's identity without kubelet.conf", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp1", 0)),
 		Changes: []string{"kubelet.conf: absent → present"}},
 	{Name: "kubelet's identity that it cannot renew", Resource: kubeletID,
-		Changes: []string{"kubelet.conf (it does not lead to the certificate that the kubelet renews)"},
+		Changes: []string{"kubelet.conf (it does not refer to the certificate that the kubelet renews)"},
 		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "cp1", 0), func(t *testing.T, m *fake.Machine,
 			env *resource.Env) {
 			put(resourcetest.KubeletConf, 0o600, kubeconfig("kubernetes", server, "system:node:cp1",
@@ -294,7 +294,7 @@ var scenarios = []resourcetest.Scenario{
 		})},
 	{Name: "kubelet's identity in a file instead of a link", Resource: kubeletID,
 		Machine: resourcetest.All(withCA, withKubeletConf(server), put(resourcetest.CurrentPair, 0o600, "x")),
-		Changes: []string{"renewed (it is no link, so that the kubelet could not renew it)"}},
+		Changes: []string{"renewed (it is not a symbolic link, so the kubelet cannot renew it)"}},
 
 	{Name: "token for a kubelet", Resource: bootstrap, Machine: withCA,
 		Changes: []string{"kubelet credentials: none → by bootstrap token"}},
@@ -303,16 +303,16 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "token of an earlier run", Resource: bootstrap, Machine: resourcetest.All(withCA, bootstrapToken(time.Hour),
 		withKubeletConf(server)),
 		Changes: []string{
-			"kubelet credentials: by bootstrap token → by a new bootstrap token (it is of an earlier run)"}},
+			"kubelet credentials: by bootstrap token → by a new bootstrap token (it was left by an earlier run)"}},
 	{Name: "no token for a kubelet that joined", Resource: bootstrap, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "w1", 0), withKubeletConf(server))},
 	{Name: "token for a kubelet of another cluster", Resource: bootstrap,
 		Machine: resourcetest.All(withCA, kubeletPair(foreignCA, "w1", 0), withKubeletConf(server),
 			bootstrapToken(time.Hour)),
-		Changes: []string{"kubelet credentials: invalid → by bootstrap token (it is of another CA)"}},
+		Changes: []string{"kubelet credentials: invalid → by bootstrap token (it was signed by a different CA)"}},
 	{Name: "token for a kubelet that would take other credentials", Resource: bootstrap,
 		Changes: []string{
-			"kubelet credentials: invalid → by bootstrap token (it does not lead to the certificate that the " +
+			"kubelet credentials: invalid → by bootstrap token (it does not refer to the certificate that the " +
 				"kubelet renews)"},
 		Machine: resourcetest.All(withCA, func(t *testing.T, m *fake.Machine, env *resource.Env) {
 			put(resourcetest.KubeletConf, 0o600, kubeconfig("kubernetes", server, "x", resourcetest.Ours().Certificate,
@@ -320,7 +320,7 @@ var scenarios = []resourcetest.Scenario{
 		})},
 	{Name: "kubelet that joined elsewhere", Resource: bootstrap, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "w1", 0), withKubeletConf("https://x:1")),
-		Changes: []string{"kubelet.conf (it leads to https://x:1, not to " + server + ")"}},
+		Changes: []string{"kubelet.conf (it points to https://x:1 instead of " + server + ")"}},
 
 	{Name: "kubelet that joined", Resource: joined, Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours,
 		"w1", 0), withKubeletConf(server))},
@@ -385,7 +385,7 @@ func TestCredentialsOfANewCluster(t *testing.T) {
 		}
 		before := m.State()
 		if err := resource.Ensure(t.Context(), env, r); err == nil ||
-			!strings.Contains(err.Error(), "there is no CA "+pkiDir+"/ca.crt") {
+			!strings.Contains(err.Error(), "the CA certificate "+pkiDir+"/ca.crt is missing") {
 			t.Errorf("%s without its CA: %v", r.ID(), err)
 		}
 		if d := (resourcetest.Scenario{}).Differences(before, m.State()); len(d) > 0 {
@@ -467,8 +467,8 @@ func TestRewrittenKubeconfigKeepsItsKey(t *testing.T) {
 }
 
 func TestForeignCredentialsMakeRoomForTheToken(t *testing.T) {
-	_, env := resourcetest.Scenario{Resource: bootstrap, Machine: resourcetest.All(withCA, kubeletPair(foreignCA, "w1", 0),
-		withKubeletConf(server))}.Start(t)
+	_, env := resourcetest.Scenario{Resource: bootstrap, Machine: resourcetest.All(withCA,
+		kubeletPair(foreignCA, "w1", 0), withKubeletConf(server))}.Start(t)
 	resourcetest.Settled(t, bootstrap, env)
 	for _, path := range []string{resourcetest.KubeletConf, resourcetest.CurrentPair} {
 		if _, err := env.Files.Stat(path); err == nil {

@@ -136,7 +136,9 @@ type healthyMember struct {
 
 // remainingVoters returns the healthy voting members other than leaves. It fails if they would not form a quorum. It
 // checks each of them, because a listed voter may be down.
-func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaves etcd.Member) ([]healthyMember, error) {
+func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaves etcd.Member) (
+	[]healthyMember, error,
+) {
 	var left []etcd.Member
 	for _, m := range a.members {
 		if m.ID != leaves.ID && !m.Learner {
@@ -178,7 +180,8 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf(
 				"%s cannot be removed from etcd: only %d of the %d remaining voting members are healthy, and "+
-					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first", displayName(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
+					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first",
+				displayName(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
 	}
 	return stay, nil
 }

@@ -38,15 +38,15 @@ func TestEtcdMemberAbsent(t *testing.T) {
 		{name: "one of three, with another stopped", members: []string{"cp1", "cp2", "cp3"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp3") },
-			blocked: "cp2 cannot be removed from etcd: without it, 1 of 2 members that vote answer, " +
-				"and 2 have to (cp3: " +
-				"connection refused). Have those start again that do not, or remove those first that never will"},
+			blocked: "cp2 cannot be removed from etcd: only 1 of the 2 remaining voting members are healthy, and " +
+				"quorum needs 2 (cp3: connection refused). Restart the unreachable members, or remove " +
+				"permanently lost ones first"},
 		{name: "one of five, with another stopped", members: []string{"cp1", "cp2", "cp3", "cp4", "cp5"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp5") }, asked: []string{"cp1 remove cp2"}},
 		{name: "the only one", members: []string{"cp1"}, leaves: "cp1",
 			differs: "listed: yes → no (it is the leader: leadership is transferred first)",
-			blocked: "cp1 cannot be removed from etcd: it is the only member that votes"},
+			blocked: "cp1 cannot be removed from etcd: it is the only voting member"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, env, servers := withEtcd(t, tt.members...)
@@ -105,7 +105,7 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 	r := etcdmember.Absent{Servers: servers, MemberID: c.ID("cp1"), Name: "cp1"}
 	refuse(c, "move leader", "etcdserver: request timed out, leader transfer took too long")
 	wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}),
-		"having cp2 lead etcd instead of cp1: request timed out, leader transfer took too long")
+		"transferring etcd leadership to cp2 from cp1: request timed out, leader transfer took too long")
 	refuse(c, "remove", "etcdserver: no leader")
 	wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}), "removing cp1 from etcd: no leader")
 	refuse(c, "remove", "etcdserver: member not found")
@@ -119,7 +119,7 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 		end()
 	}
 	resourcetest.Settled(t, r, env)
-	if want := []string{"etcd does not remove cp1 for now: too few members are healthy: unhealthy " +
+	if want := []string{"etcd temporarily refuses to remove cp1: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
 		t.Errorf("got %q; want %q", said, want)

@@ -63,11 +63,11 @@ func TestFullEtcdStaysFull(t *testing.T) {
 		breaks     func(*etcdfake.Cluster)
 		says, does string
 	}{
-		{"live data", 15 << 29, 1 << 40, nil, "live data alone take 7.5GiB of 8GiB",
+		{"live data", 15 << 29, 1 << 40, nil, "live data alone takes 7.5GiB of 8GiB",
 			"cp1 compact cp1,cp1 defragment cp1"},
 		{"disk", 1 << 30, 1 << 30, nil, "defragmenting etcd needs 1.1GiB in /var/lib/etcd", "cp1 compact cp1"},
-		{"a member is down", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Stop("cp3") }, "cp3 does not answer", ""},
-		{"corrupt", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Corrupt("cp2") }, "alarm CORRUPT", ""},
+		{"a member is down", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Stop("cp3") }, "cp3 is unreachable", ""},
+		{"corrupt", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Corrupt("cp2") }, "CORRUPT alarm", ""},
 	} {
 		cluster, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 		interrupted := make(chan struct{})

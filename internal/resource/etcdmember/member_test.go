@@ -101,7 +101,7 @@ func TestEtcdMember(t *testing.T) {
 		t.Errorf("requests = %q; want %q", got, want)
 	}
 	wantTransient(t, (etcdmember.Member{Servers: servers, Name: "cp5", PeerURL: peer4}).Apply(t.Context(), env,
-		resource.Observed{}), "cp4 has not been promoted: cp5 has to wait")
+		resource.Observed{}), "cp4 has not been promoted yet: cp5 must wait")
 }
 
 // A member is identified by its peer URL. Its name is whatever it was started with.
@@ -162,7 +162,7 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 	for _, r := range all {
 		_, observed := r.Observe(t.Context(), env)
 		for _, err := range []error{observed, r.Apply(t.Context(), env, resource.Observed{})} {
-			if err == nil || !strings.Contains(err.Error(), "etcd cannot be asked: ") {
+			if err == nil || !strings.Contains(err.Error(), "cannot load the credentials for etcd: ") {
 				t.Errorf("without credentials: %v", err)
 			}
 		}
@@ -182,14 +182,14 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 		end()
 	}
 	resourcetest.Settled(t, m, env)
-	if want := []string{"etcd does not accept cp4 for now: too few members are healthy: unhealthy " +
+	if want := []string{"etcd temporarily refuses to accept cp4: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
 		t.Errorf("got %q; want %q", said, want)
 	}
 	m.Name, m.PeerURL = "cp5", peer5
-	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "the member that shall be at "+peer4+
-		" has not been promoted: cp5 has to wait")
+	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "the unstarted member at "+peer4+
+		" has not been promoted yet: cp5 must wait")
 	refuse(c, "add", "etcdserver: request timed out")
 	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
 		": request timed out")

@@ -14,7 +14,8 @@ import (
 func TestEtcdReport(t *testing.T) {
 	env := fake.New("m", nil).Env(nil)
 	r := etcdmember.Report{URL: "https://127.0.0.1:1"}
-	if _, err := r.Look(t.Context(), env); err == nil || !strings.Contains(err.Error(), "etcd cannot be asked") {
+	if _, err := r.Look(t.Context(), env); err == nil ||
+		!strings.Contains(err.Error(), "cannot load the credentials for etcd") {
 		t.Errorf("without certificates: %v", err)
 	}
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(resourcetest.Ours().Certificate))

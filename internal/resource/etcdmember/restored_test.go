@@ -115,7 +115,7 @@ func TestEtcdRestored(t *testing.T) {
 	}
 	// Another restore, even from the same backup, neither adopts nor replaces the data.
 	r.Restore = "second"
-	if o, err := r.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, "has to be set aside first") {
+	if o, err := r.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, "must be set aside first") {
 		t.Errorf("observed by another restore: %+v, %v", o, err)
 	}
 	if err := b.Undo(t.Context(), env, resource.Observed{State: resource.Absent}); err != nil || done(b) {
@@ -135,8 +135,8 @@ func TestBackupIsNotFetched(t *testing.T) {
 		free    uint64
 		want    string
 	}{
-		{"another key", content, make([]byte, 16), 1 << 30, "damaged"},
-		{"not enough disk space", content, key, uint64(len(state)), "restoring etcd's state needs 8.062KiB in /var/lib"},
+		{"another key", content, make([]byte, 16), 1 << 30, "corrupt"},
+		{"not enough disk space", content, key, uint64(len(state)), "restoring the etcd snapshot needs 8.062KiB in /var/lib"},
 		{"truncated", content[:len(content)-20], key, 1 << 30, "truncated"},
 	} {
 		m, env, _ := restoring(t, c.content, c.key)

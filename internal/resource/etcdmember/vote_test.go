@@ -38,7 +38,7 @@ func TestEtcdVote(t *testing.T) {
 	}
 	o := resourcetest.Settled(t, v, env)
 	if want := []string{"cp4 has not been started yet", "cp4 has not caught up yet",
-		"etcd does not promote cp4 for now: too few members are healthy: re-configuration failed due to not enough " +
+		"etcd temporarily refuses to promote cp4: too few members are healthy: re-configuration failed due to not enough " +
 			"started " +
 			"members"}; !slices.Equal(said, want) {
 		t.Errorf("got %q; want %q", said, want)

@@ -29,7 +29,7 @@ func TestBootstrapToken(t *testing.T) {
 		return []byte("abcdef.0123456789abcdef"), nil
 	}
 	o, err := b.Observe(t.Context(), env)
-	if err != nil || resourcetest.FormatChanges(b.Diff(o)) != "present: absent → present (for an hour)" {
+	if err != nil || resourcetest.FormatChanges(b.Diff(o)) != "present: absent → present (valid for one hour)" {
 		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(b.Diff(o)))
 	}
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {

@@ -31,7 +31,8 @@ func TestCapacityReport(t *testing.T) {
 		}
 		return found.(kubeapi.Capacity)
 	}
-	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 || c.Examined != capacity.MaxSample {
+	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 ||
+		c.Examined != capacity.MaxSample {
 		t.Errorf("got %+v", c)
 	}
 	requests := a.Requests()

@@ -63,7 +63,7 @@ func TestNodeThatStays(t *testing.T) {
 	}{
 		{"free", free, "", false},
 		{"cordoned by a user", cordoned, "", true},
-		{"drained", toLeave, "cordoned: yes → no (it was to leave, and stays)", false},
+		{"drained", toLeave, "cordoned: yes → no (the node stays in the cluster after its drain)", false},
 		{"drained, then uncordoned", left, "annotation kubewright.dev/leaving: present → absent", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 	n := kubeapi.Node{API: api, Name: "m1", Kubelet: "v1.37"}
 	o, err := n.Observe(t.Context(), env)
 	if got, want := resourcetest.FormatChanges(n.Diff(o)),
-		"kubelet: v1.36.8 → v1.37\ncordoned: yes → no (it was to leave, and stays)"; err != nil || got != want {
+		"kubelet: v1.36.8 → v1.37\ncordoned: yes → no (the node stays in the cluster after its drain)"; err != nil || got != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	said := make(chan struct{}, 1000)

@@ -129,7 +129,8 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		if oidc || !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
 			continue
 		}
-		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) && !u.isInternal() {
+		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) &&
+			!u.isInternal() {
 			add(u)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCriticalPodsRun(t *testing.T) {
-	const critical, not = "system-node-critical", "the Pod a/net is not ready under containerd"
+	const critical, not = "system-node-critical", "Pod a/net is not ready under containerd"
 	a, _, env, api := joinedMachine(t, nil)
 	for _, c := range []struct{ priority, mounts, status, want string }{
 		{critical, "/run", `ready: true, containerID: "containerd://1"`, ""},

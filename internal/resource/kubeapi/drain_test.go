@@ -69,17 +69,16 @@ func TestDrainInWords(t *testing.T) {
 			"Pod default/job-x: present → lost: it has no controller"},
 		{"data", cordoned, []string{testPod("a", "ReplicaSet", "",
 			", volumes: [{name: x, secret: {}}, {name: y, emptyDir: {}}]")},
-			"Pods: 1 (default/a) → moved to other nodes\ndata in emptyDir volumes: of default/a → lost"},
+			"Pods: 1 (default/a) → moved to other nodes\ndata in emptyDir volumes: used by default/a → lost"},
 		{"a budget that blocks", readyNode, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget},
 			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes\n" +
-				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
-				"for, 10m0s at most"},
+				"PodDisruptionBudget default/web: blocks eviction: it needs 2 healthy Pods and has 2 → wait up to 10m0s"},
 		{"a budget that fails to sync", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""),
 			strings.Replace(webBudget, "status: {",
 				`status: {conditions: [{type: DisruptionAllowed, status: "False", reason: SyncFailed, message: found no controller}], `, 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
-				"PodDisruptionBudget default/web: lets no Pod go now: it cannot be kept account of: found no " +
-				"controller → waited for, 10m0s at most"},
+				"PodDisruptionBudget default/web: blocks eviction: it cannot be evaluated: found no " +
+				"controller → wait up to 10m0s"},
 		{"budgets that do not block", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""),
 			testPod("b", "ReplicaSet", ", labels: {app: x}", ""),
 			strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1), strings.NewReplacer("default", "other",
@@ -90,8 +89,7 @@ func TestDrainInWords(t *testing.T) {
 		{"a budget for all Pods in a namespace", cordoned, []string{testPod("a", "ReplicaSet", "", ""),
 			strings.Replace(webBudget, "{matchLabels: {app: web}}", "{}", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
-				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
-				"for, 10m0s at most"},
+				"PodDisruptionBudget default/web: blocks eviction: it needs 2 healthy Pods and has 2 → wait up to 10m0s"},
 		{"an unready Pod that the budget does not need", cordoned,
 			[]string{strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 				webBudget}, "Pods: 1 (default/a) → moved to other nodes"},
@@ -100,8 +98,7 @@ func TestDrainInWords(t *testing.T) {
 			strings.Replace(webBudget, "currentHealthy: 2", "currentHealthy: 1", 1),
 		},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
-				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 1 → waited " +
-				"for, 10m0s at most"},
+				"PodDisruptionBudget default/web: blocks eviction: it needs 2 healthy Pods and has 1 → wait up to 10m0s"},
 		{"an unready Pod with AlwaysAllow", cordoned, []string{
 			strings.Replace(testPod("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 			strings.NewReplacer("currentHealthy: 2", "currentHealthy: 1", "spec: {",
@@ -113,10 +110,10 @@ func TestDrainInWords(t *testing.T) {
 		{"a Pod with two budgets", cordoned, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget,
 			strings.Replace(webBudget, "name: web", "name: more", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
-				"Pod default/a: has several PodDisruptionBudgets → cannot be evicted before it has one"},
+				"Pod default/a: has several PodDisruptionBudgets → cannot be evicted until it has only one"},
 		{"an unreachable kubelet", unreachableNode, []string{testPod("a", "StatefulSet", "", "")},
-			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes (but nobody will say that they have " +
-				"ended, as its kubelet does not answer: NodeStatusUnknown: it stopped)"},
+			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes (their termination cannot be " +
+				"confirmed because the kubelet is unresponsive: NodeStatusUnknown: it stopped)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, env, api := withAPI(t)
@@ -172,7 +169,7 @@ func TestDrain(t *testing.T) {
 	}
 	resourcetest.Settled(t, d, env)
 	if all := strings.Join(said, "\n"); !strings.HasPrefix(all, "2 Pods are left on m1: default/") ||
-		!strings.Contains(all, ": the PodDisruptionBudget default/web needs 2 healthy Pods and has 2") ||
+		!strings.Contains(all, ": PodDisruptionBudget default/web needs 2 healthy Pods and has 2") ||
 		!strings.Contains(all, "\n1 Pod is left on m1: ") {
 		t.Errorf("progress:\n%s", all)
 	}
@@ -208,7 +205,7 @@ func TestDrainOfACordonedNode(t *testing.T) {
 }
 
 func TestPodsThatDoNotLeave(t *testing.T) {
-	const again = `The node stays cordoned: run it again to go on, or "kubewright node uncordon m1" to give it up.`
+	const again = `The node stays cordoned: run the command again to continue, or run "kubewright node uncordon m1" to cancel the drain.`
 	for _, c := range []struct {
 		name, node string
 		objects    []string
@@ -225,28 +222,29 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			testPod("late", "ReplicaSet", `, deletionTimestamp: "2026-01-02T03:04:05Z", deletionGracePeriodSeconds: 30`,
 				""), testPod("webhook", "ReplicaSet", "", ""),
 		}, []string{
-			"after 3s 7 Pods are still on m1:",
-			"default/budget-1: the PodDisruptionBudget default/web needs 2 healthy Pods and has 2",
-			"default/budget-2: the PodDisruptionBudget default/web needs 2 healthy Pods and has 2",
-			"default/budgets: has several PodDisruptionBudgets, with which no Pod can be evicted: default/x, default/z",
-			"default/finalizer: is deleted, but kept by the finalizer a.b/c",
-			"default/grace: may take 1h0m0s to end (its terminationGracePeriodSeconds)",
-			"default/late: was to have ended by 03:04:05 UTC and has not",
+			"drain timed out after 3s: 7 Pods are still on m1:",
+			"default/budget-1: PodDisruptionBudget default/web needs 2 healthy Pods and has 2",
+			"default/budget-2: PodDisruptionBudget default/web needs 2 healthy Pods and has 2",
+			"default/budgets: cannot be evicted because it has several PodDisruptionBudgets: default/x, default/z",
+			"default/finalizer: is terminating, but blocked by the finalizer a.b/c",
+			"default/grace: may take 1h0m0s to terminate (its terminationGracePeriodSeconds)",
+			"default/late: is still terminating although its grace period ended at 03:04:05 UTC",
 			"default/webhook: a webhook says no",
-			"A budget lets a Pod go when more of its Pods are healthy than it needs: give them room on other nodes, " +
-				"more replicas, or it a lower number.",
-			"Delete all but one of several budgets of a Pod.",
-			"Who set a finalizer has to do its work, or it is taken away by hand: kubectl --namespace NAMESPACE edit " +
+			"A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
+				"capacity on other nodes, add replicas, or relax the budget.",
+			"Delete all but one of the PodDisruptionBudgets that select the same Pod.",
+			"Wait for the controller that owns the finalizer, or remove the finalizer manually: " +
+				"kubectl --namespace NAMESPACE edit " +
 				"pod NAME.",
-			"Wait longer for Pods that may take longer to end.",
-			`"journalctl -u kubelet" on the node says why a Pod does not end.`,
+			"Wait longer for Pods with a long grace period.",
+			`Run "journalctl -u kubelet" on the node to see why a Pod is stuck terminating.`,
 		}},
 		{"unreachable", unreachableNode,
 			[]string{testPod("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30")}, []string{
-				"after 3s 1 Pod is still on m1:",
-				"default/a: is deleted, but its kubelet does not say that it has ended: NodeStatusUnknown: it stopped",
-				"What is deleted on an unreachable machine goes when the machine answers again, or when its node is " +
-					"taken out of the cluster.",
+				"drain timed out after 3s: 1 Pod is still on m1:",
+				"default/a: is terminating, but its kubelet is unresponsive: NodeStatusUnknown: it stopped",
+				"A Pod on an unreachable host stays Terminating until the host is reachable again or its node is " +
+					"removed from the cluster.",
 			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -283,8 +281,8 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		err := (kubeapi.Drain{API: api, Node: "m1", Timeout: 5 * time.Second}).Apply(t.Context(), env,
 			resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
-			"default/b: may take 30s to end (its terminationGracePeriodSeconds); it was put there although the node "+
-				"is cordoned") || !strings.Contains(err.Error(), "take that toleration from it") {
+			"default/b: may take 30s to terminate (its terminationGracePeriodSeconds); it was scheduled on the "+
+				"cordoned node") || !strings.Contains(err.Error(), "remove that toleration") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -300,7 +298,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		})
 		err := (kubeapi.Drain{API: api, Node: "m1", Timeout: time.Second}).Apply(t.Context(), env, resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
-			"within 1s it could not be found out which Pods are left on m1: listing the Pods on m1: no leader. The "+
+			"drain timed out after 1s: cannot list the remaining Pods on m1: listing the Pods on m1: no leader. The "+
 				"node stays cordoned") {
 			t.Errorf("got %v", err)
 		}
@@ -344,7 +342,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 	env.Progress = func(string) { close(interrupted) }
 	err := (kubeapi.Drain{API: api, Node: "m1"}).Apply(t.Context(), env, resource.Observed{})
 	if !errors.Is(err, context.Canceled) ||
-		!strings.Contains(err.Error(), "default/web-1: the PodDisruptionBudget default/web") {
+		!strings.Contains(err.Error(), "default/web-1: PodDisruptionBudget default/web") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -136,7 +136,9 @@ func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*unstructure
 
 // evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
 // yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
-func (e *evictor) evictDue(ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget) bool {
+func (e *evictor) evictDue(
+	ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget,
+) bool {
 	if e.initial == nil {
 		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}
 		for _, pod := range pods {
@@ -204,8 +206,8 @@ func (e *evictor) String() string {
 	if more := len(e.remaining) - len(all); more > 0 {
 		all = append(all, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining), plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node,
-		strings.Join(all, "; "))
+	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining),
+		plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node, strings.Join(all, "; "))
 }
 
 // timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
@@ -216,8 +218,8 @@ func (e *evictor) timeoutError() error {
 		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.timeout(), e.Node,
 			e.pollErr, again)
 	}
-	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining), plural(len(e.remaining), "Pod is",
-		"Pods are"), e.Node)}
+	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining),
+		plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
 	for i, l := range e.remaining {
 		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {

@@ -73,11 +73,11 @@ func TestWhatKeepsNodesFromBeingDrained(t *testing.T) {
 	got, err := kubeapi.DrainsReport{API: api}.Look(t.Context(), env)
 	want := []string{
 		"Pods without a controller are lost when their nodes are drained: a/alone",
-		"data in emptyDir volumes is lost when nodes are drained, of a/cache",
-		"PodDisruptionBudget a/tight lets no Pod go now, which holds up drains: it needs 3 healthy Pods and has 3",
-		"webhook one of MutatingWebhookConfiguration hooks has to agree to new Pods, and its Service a/one has one " +
-			"Pod alone: when that leaves its node, none can be made",
-		"webhook none of MutatingWebhookConfiguration hooks has to agree to new Pods, and no Pod of its Service " +
+		"data in emptyDir volumes is lost when nodes are drained; affected Pods: a/cache",
+		"PodDisruptionBudget a/tight allows no evictions, which blocks drains: it needs 3 healthy Pods and has 3",
+		"webhook one of MutatingWebhookConfiguration hooks must admit new Pods, but its Service a/one has only " +
+			"one Pod; once that Pod is evicted, no new Pods can be created",
+		"webhook none of MutatingWebhookConfiguration hooks must admit new Pods, but no Pod of its Service " +
 			"a/none is ready",
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {

@@ -17,8 +17,8 @@ func TestFlannelSubnet(t *testing.T) {
 	const (
 		file  = "/run/flannel/subnet.env"
 		ofOld = "FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.1.1/24\nFLANNEL_MTU=1450\nFLANNEL_IPMASQ=true\n"
-		why   = " (the node was registered again while flannel ran, so other nodes have no route to its Pods: " +
-			"flannel is restarted)"
+		why   = " (flannel is restarted: the node was registered again while flannel was running, so other nodes " +
+			"have no route to its Pods)"
 	)
 	const annotations = `name: m1, annotations: {flannel.alpha.coreos.com/kube-subnet-manager: "true"}`
 	told := strings.Replace(reregistered, "name: m1", annotations, 1)
@@ -62,7 +62,8 @@ func TestFlannelSubnet(t *testing.T) {
 	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{
 		resourcetest.Sandbox("flannel", "kube-flannel", "kube-flannel-ds-x"),
 		resourcetest.Sandbox("other", "default", "other"),
-	}, Containers: []*cri.Container{resourcetest.RunningContainer("c1", "flannel"), resourcetest.RunningContainer("c2", "other")}})
+	}, Containers: []*cri.Container{resourcetest.RunningContainer("c1", "flannel"),
+		resourcetest.RunningContainer("c2", "other")}})
 	var stopped []string
 	m.Before = func(op string) error {
 		if id, ok := strings.CutPrefix(op, "stop container "); ok {

@@ -49,7 +49,7 @@ func TestNodeAbsent(t *testing.T) {
 		{"leftovers of a deleted node", []string{testPod("going", "StatefulSet",
 			", deletionTimestamp: \"2026-01-01T00:00:00Z\", deletionGracePeriodSeconds: 30",
 			", terminationGracePeriodSeconds: 30"), attachment},
-			"pods of a node that is gone: 1 → none\nvolumes of a node that is gone: 1 → none", "",
+			"pods of a deleted node: 1 → none\nvolumes of a deleted node: 1 → none", "",
 			[]string{"going", "a1"}},
 		{"objects held by finalizers", []string{unreachableNode,
 			testPod("held", "StatefulSet", ", finalizers: [a.b/c]", ""),
@@ -65,8 +65,8 @@ func TestNodeAbsent(t *testing.T) {
 			}
 			n := kubeapi.NodeAbsent{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
-			if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != c.words || o.Value("ready") != c.ready ||
-				(o.State == resource.Absent) != (c.words == "") {
+			if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != c.words ||
+				o.Value("ready") != c.ready || (o.State == resource.Absent) != (c.words == "") {
 				t.Errorf("error %v, changes:\n%s\nwant\n%s\nobserved %v", err, got, c.words, o)
 			}
 			a.Requests()
@@ -131,8 +131,8 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 			err := (kubeapi.NodeAbsent{API: api, Name: "m1"}).Apply(t.Context(), env, resource.Observed{})
 			if (err != nil) != c.fails || c.fails &&
 				!strings.Contains(err.Error(),
-					"the kubelet of m1 runs, and with it 1 Pod that would be re-created elsewhere, such as "+
-						"default/web-0: they would run twice. Drain the node") {
+					"the kubelet of m1 is running 1 Pod, such as default/web-0, that would be re-created "+
+						"elsewhere and run twice. Drain the node") {
 				t.Errorf("%v", err)
 			}
 			if there := a.Object(m1) != nil; there != c.fails {
@@ -156,7 +156,7 @@ func TestNodeThatIsHeld(t *testing.T) {
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
-	if last := said[len(said)-1]; !strings.HasPrefix(last, "the node m1 is deleted, but kept by the finalizer a.b/c") {
+	if last := said[len(said)-1]; !strings.HasPrefix(last, "the deletion of node m1 is blocked by the finalizer a.b/c") {
 		t.Errorf("progress = %q", said)
 	}
 	resourcetest.Settled(t, n, env)

@@ -61,8 +61,8 @@ func TestNodeRegistered(t *testing.T) {
 	a.Put(reregistered)
 	says("")
 	a.Remove(m1)
-	says("registered: no → yes (the API has no node of this host any more, and its kubelet registers it only " +
-		"when it starts: the kubelet is restarted. The node gets another Pod CIDR, so its Pods are re-created)")
+	says("registered: no → yes (the kubelet is restarted: this host's Node object was deleted, and a kubelet " +
+		"registers its node only at startup. The node gets a different Pod CIDR, so its Pods are re-created)")
 	resourcetest.Settled(t, n, env)
 	if restarts != 1 {
 		t.Errorf("the kubelet was restarted %d times", restarts)

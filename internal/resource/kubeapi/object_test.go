@@ -24,7 +24,8 @@ func TestKubeObject(t *testing.T) {
 		t.Errorf("ID = %s", id)
 	}
 	o, err := k.Observe(t.Context(), env)
-	if err != nil || o.State != resource.Absent || resourcetest.FormatChanges(k.Diff(o)) != "present: absent → present" {
+	if err != nil || o.State != resource.Absent ||
+		resourcetest.FormatChanges(k.Diff(o)) != "present: absent → present" {
 		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(k.Diff(o)))
 	}
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
@@ -85,13 +86,13 @@ func TestObjectChanges(t *testing.T) {
 		{"secret", "{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}, data: {same: dGln, x: dGlnZXI=}}",
 			"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}, data: {same: dGln, x: Y2F0, w: " +
 				"dGlnZXI=}}",
-			"data.w: none → (not shown)\ndata.x: (not shown) → (another, not shown)"},
+			"data.w: none → (not shown)\ndata.x: (not shown) → (changed, not shown)"},
 		{"secret-like values",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, env: " +
 				"[{name: DB_PASSWORD, value: tiger}]}]}}",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, env: " +
 				"[{name: DB_PASSWORD, value: tiger2}, {name: TOKEN, value: tiger3}]}]}}",
-			"spec.containers[x].env[DB_PASSWORD].value: (not shown) → (another, not shown)\n" +
+			"spec.containers[x].env[DB_PASSWORD].value: (not shown) → (changed, not shown)\n" +
 				"spec.containers[x].env[TOKEN]: absent → present\n  +name: TOKEN\n  +value: (not shown)"},
 		{"key",
 			`{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {x: "-----BEGIN EC PRIVATE KEY-----\ntiger\n"}}`,
@@ -140,7 +141,7 @@ func TestManyFieldsChange(t *testing.T) {
 	}
 	words := resourcetest.FormatChanges(k.Diff(o))
 	for _, part := range []string{"content\n", "  -  a: one\n", "  +  z: two\n",
-		"data.token: (not shown) → (another, not shown)"} {
+		"data.token: (not shown) → (changed, not shown)"} {
 		if !strings.Contains(words, part) {
 			t.Errorf("the diff lacks %q:\n%s", part, words)
 		}
@@ -200,7 +201,7 @@ func TestWhatCannotBeChanged(t *testing.T) {
 	})
 	o, err := object(t, api, aConfigMap).Observe(t.Context(), env)
 	if err != nil || !strings.Contains(o.Blocked, "field is immutable") ||
-		!strings.Contains(o.Blocked, "deleted first") {
+		!strings.Contains(o.Blocked, "delete the object with kubectl first") {
 		t.Errorf("%+v, %v", o, err)
 	}
 }
@@ -241,8 +242,8 @@ func TestKubeObjects(t *testing.T) {
 	}
 	k := kubeapi.Objects{API: api, Component: "dns", Keep: []string{"ConfigMap a/keep"}}
 	o, err := k.Observe(t.Context(), env)
-	want := "ClusterRole old: present → absent (nothing asks for it any more)\n" +
-		"ConfigMap a/old: present → absent (nothing asks for it any more)"
+	want := "ClusterRole old: present → absent (no longer needed)\n" +
+		"ConfigMap a/old: present → absent (no longer needed)"
 	if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != want {
 		t.Fatalf("got\n%s, %v\nwant\n%s", got, err, want)
 	}

@@ -60,8 +60,8 @@ func TestObjectsOfSaysWhatIsWrong(t *testing.T) {
 		values         map[string]any
 		says           string
 	}{
-		{"unknown placeholder", "a: ${b}", nil, `nothing is called "b"`},
-		{"not encodable as JSON", "a: ${b}", map[string]any{"b": math.NaN()}, "b cannot be written as JSON"},
+		{"unknown placeholder", "a: ${b}", nil, `unknown placeholder "b"`},
+		{"not encodable as JSON", "a: ${b}", map[string]any{"b": math.NaN()}, "encoding b as JSON"},
 		{"invalid YAML", "a: [", nil, "reading the manifest of part"},
 	} {
 		if _, err := ObjectsOf(API{}, "part", c.manifest, c.values); err == nil ||

@@ -199,7 +199,8 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		if err := errors.Join(p.evictAll(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
 			return err
 		}
-		if found, err = p.findStrays(ctx, env, (*kube.Client).Get); err != nil { // a new Pod may have changed the bridge
+		// A new Pod may have changed the bridge.
+		if found, err = p.findStrays(ctx, env, (*kube.Client).Get); err != nil {
 			return err
 		}
 	}
@@ -214,8 +215,9 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 // evictAll evicts stray Pods until none with a controller remains.
 func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
 	var remedies []string
-	why, err := resource.Poll(ctx, env, evictRetryInterval, DrainTime, func(ctx context.Context) (why string, err error) {
-		why, remedies, err = p.evictOnce(ctx, env, ranges)
+	why, err := resource.Poll(ctx, env, evictRetryInterval, DrainTime, func(ctx context.Context) (string, error) {
+		why, fixes, err := p.evictOnce(ctx, env, ranges)
+		remedies = fixes
 		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
 			return err.Error(), nil
 		}

@@ -78,10 +78,10 @@ func TestPodAddresses(t *testing.T) {
 	says("", "") // the node has no Pod CIDR yet
 	a.Put(reregistered)
 	const (
-		recreated = "Pods: default/db, default/web → re-created (their addresses are not of the node's Pod CIDR, " +
-			"10.244.5.0/24, so other nodes do not reach them)"
-		left = "default/bare, default/static: other nodes do not reach what has an address of the node's earlier Pod " +
-			"CIDR; it has 10.244.5.0/24 now"
+		recreated = "Pods: default/db, default/web → re-created (their addresses are outside the node's Pod CIDR, " +
+			"10.244.5.0/24, so other nodes cannot reach them)"
+		left = "default/bare, default/static: other nodes cannot reach addresses in the node's previous Pod CIDR; " +
+			"its Pod CIDR is 10.244.5.0/24 now"
 	)
 	if o := says(recreated, left); !p.Diff(o)[0].Disturbs {
 		t.Error("re-creating Pods is not marked as disruptive")
@@ -118,7 +118,7 @@ func TestPodAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	says("Pod CIDR of cni0: 10.244.1.0/24 → 10.244.5.0/24 (the node was registered again, and got another)", "")
+	says("Pod CIDR of cni0: 10.244.1.0/24 → 10.244.5.0/24 (the node was registered again and got a different Pod CIDR)", "")
 	done = nil
 	resourcetest.Settled(t, p, env)
 	if want := []string{"remove address 10.244.1.1/24 from cni0"}; !slices.Equal(done, want) {

@@ -40,9 +40,9 @@ func TestPodRangeFile(t *testing.T) {
 		}
 		return o
 	}
-	before := says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
+	before := says("present: absent → present (with the Pod CIDRs that are assigned to the node when it registers)")
 	asKubelet(t, env, a.Kubeconfig)
-	says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
+	says("present: absent → present (with the Pod CIDRs that are assigned to the node when it registers)")
 	// The node registers and gets its Pod CIDRs while Apply waits.
 	var said []string
 	env.Progress = func(m string) {
@@ -52,7 +52,7 @@ func TestPodRangeFile(t *testing.T) {
 	resourcetest.Settled(t, f, env)
 	const want = `{"ranges": [[{"subnet":"10.0.1.0/24"}],[{"subnet":"fd00:1::/64"}]]}` + "\n"
 	if got := resourcetest.Content(t, env, rangesPath); got != want || len(said) != 1 ||
-		said[0] != "the node m1 has no Pod CIDR yet" {
+		said[0] != "node m1 has no Pod CIDR yet" {
 		t.Errorf("the file contains %q; progress = %q", got, said)
 	}
 	// A node that was registered again has a different Pod CIDR.
@@ -132,8 +132,7 @@ func TestPodRangeThatNeverComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		err := rangesFile(api).Apply(t.Context(), env, resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
-			"within 2m0s the node m1 got no Pod CIDR: the API cannot be asked without the credentials of the "+
-				"kubelet") {
+			"timed out after 2m0s waiting for the Pod CIDR of node m1: cannot read the kubelet's kubeconfig") {
 			t.Error(err)
 		}
 	})

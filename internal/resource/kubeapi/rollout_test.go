@@ -18,11 +18,11 @@ func TestNodeReady(t *testing.T) {
 	p := kubeapi.NodeReady{API: api, Name: "m1"}
 	for _, c := range []struct{ node, why string }{
 		{"", "the kubelet of m1 has not registered its node"},
-		{aNode, "the node m1 is not ready: its kubelet has said nothing yet"},
+		{aNode, "node m1 is not ready: its kubelet has not reported a status yet"},
 		{
 			"{apiVersion: v1, kind: Node, metadata: {name: m1}, status: {conditions: [{type: X, status: \"True\"}, " +
 				"{type: Ready, status: \"False\", reason: KubeletNotReady, message: no network}]}}",
-			"the node m1 is not ready: KubeletNotReady: no network"},
+			"node m1 is not ready: KubeletNotReady: no network"},
 		{
 			"{apiVersion: v1, kind: Node, metadata: {name: m1}, status: {conditions: [{type: Ready, status: \"True\", " +
 				"reason: KubeletReady}]}}", ""},
@@ -64,7 +64,7 @@ func TestCrashedPod(t *testing.T) {
 	}
 	for _, c := range []struct{ name, status, pod, why string }{
 		{"restarted just now", all + ", numberAvailable: 2", crashed(time.Second, "Error"),
-			"DaemonSet a/b: Pod p1 on m1: x was restarted just now; it ended with code 1: unknown flag: --no-such-flag"},
+			"DaemonSet a/b: Pod p1 on m1: x was restarted just now; exited with code 1: unknown flag: --no-such-flag"},
 		{"restarted a while ago", all + ", numberAvailable: 2", crashed(20*time.Second, "Error"), ""},
 		{"stopped by a reboot", all + ", numberAvailable: 2", crashed(time.Second, "Unknown"), ""},
 		{"all Pods are available", all + ", numberAvailable: 3", crashed(time.Second, "Error"), ""},
@@ -112,18 +112,18 @@ func TestRollout(t *testing.T) {
 		objects    []string
 		why        string
 	}{
-		{"nothing", "Deployment", nil, "there is no Deployment a/b"},
+		{"nothing", "Deployment", nil, "Deployment a/b does not exist"},
 		{"change not observed", "Deployment",
 			[]string{deployment + "{observedGeneration: 1, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}"},
-			"Deployment a/b: its controller has not seen the last change yet"},
+			"Deployment a/b: its controller has not observed the latest change yet"},
 		{"done", "Deployment", []string{deployment +
 			"{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}"}, ""},
 		{"not updated", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 1, availableReplicas: 2, replicas: 3}}",
-				other}, "Deployment a/b: 1 of 2 Pods are as they were applied last"},
+				other}, "Deployment a/b: 1 of 2 Pods are up to date"},
 		{"outdated Pods remain", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 3}}"},
-			"Deployment a/b: 1 Pods as they were before are still there"},
+			"Deployment a/b: 1 outdated Pods still exist"},
 		{"no image", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				pod +
@@ -133,13 +133,13 @@ func TestRollout(t *testing.T) {
 			"{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 			pod +
 				`{containerStatuses: [{name: x, state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 2, message: "a\nno such flag\n"}}}]}}`},
-			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: CrashLoopBackOff; it ended with code 2: a | " +
+			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: CrashLoopBackOff; exited with code 2: a | " +
 				"no such flag"},
 		{"exited just now", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				pod +
 					`{containerStatuses: [{name: x, state: {terminated: {reason: Error, exitCode: 1, message: "no such address"}}}]}}`},
-			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: Error: it ended with code 1: no such address"},
+			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: Error: exited with code 1: no such address"},
 		{"unschedulable", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
 			`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p1, labels: {app: b}}, status: {conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 0/3 nodes}]}}`},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1: Unschedulable: 0/3 nodes"},
@@ -171,14 +171,14 @@ func TestRollout(t *testing.T) {
 				lost, there, gone}, ""},
 		{"no Pod is available", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}", lost, there, gone},
-			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: its kubelet has said nothing yet"},
+			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: its kubelet has not reported a status yet"},
 		{"all Pods on an unreachable node", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}", lost, gone},
-			"Deployment a/b: 0 of 2 Pods are available; Pod p2 on m2: its kubelet has said nothing yet"},
+			"Deployment a/b: 0 of 2 Pods are available; Pod p2 on m2: its kubelet has not reported a status yet"},
 		{"missing elsewhere", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				lost, there},
-			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: its kubelet has said nothing yet"},
+			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: its kubelet has not reported a status yet"},
 		{"one replica by default", "StatefulSet",
 			[]string{
 				"{apiVersion: apps/v1, kind: StatefulSet, metadata: {namespace: a, name: b}, status: " +

@@ -24,7 +24,7 @@ func TestRolloutUnseen(t *testing.T) {
 	if why, err := r.Of.Check(t.Context(), env); err != nil || why != "" {
 		t.Fatalf("the restored status is unhealthy: %s, %v", why, err)
 	}
-	for _, want := range []string{"status: that of the backup → unknown", ""} {
+	for _, want := range []string{"status: from the backup → unknown", ""} {
 		o, err := r.Observe(t.Context(), env)
 		if got := resourcetest.FormatChanges(r.Diff(o)); err != nil || got != want {
 			t.Fatalf("changes = %q, %v; want %q", got, err, want)

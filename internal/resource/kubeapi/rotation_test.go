@@ -69,7 +69,7 @@ func TestAggregationCAs(t *testing.T) {
 	}
 	put(old)
 	env.Progress = func(why string) {
-		if strings.Contains(why, "lacks") {
+		if strings.Contains(why, "is missing") {
 			put(old + foreign + current)
 		}
 	}
