@@ -41,7 +41,8 @@ func newSubnets(t *testing.T, name string) subnets {
 					others = append(others, s.address(t, other))
 				}
 			}
-			s.on(t, m, vxlanScript(link, n, 1450, others...)+"; ip address add "+cmp.Or(s.internal(m), router)+"/24 dev "+link)
+			s.on(t, m, vxlanScript(link, n, 1450, others...)+"; ip address add "+cmp.Or(s.internal(m),
+				router)+"/24 dev "+link)
 			if m != "m4" {
 				s.on(t, m, fmt.Sprintf("ip route add 198.19.25%d.0/24 via %s", 3-n, router))
 			}

@@ -340,7 +340,8 @@ func (p *externalProblems) checkClusterID() {
 func (p *externalProblems) checkHealth() {
 	for _, s := range p.servers() {
 		if s.Version != "" && semver.Compare("v"+s.Version, "v"+oldestExternal) < 0 {
-			p.add(!p.bootstrapped(), "Upgrade etcd", "external etcd: %s runs version %s, but Kubernetes requires %s or newer",
+			p.add(!p.bootstrapped(), "Upgrade etcd",
+				"external etcd: %s runs version %s, but Kubernetes requires %s or newer",
 				s.URL,
 				s.Version, oldestExternal)
 		}

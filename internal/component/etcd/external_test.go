@@ -182,7 +182,8 @@ func TestExternalProblems(t *testing.T) {
 			[]string{"!cp1 can connect with its installed credentials, but not with those in the cluster file"}},
 		"no observations": {lives, nil, nil},
 	} {
-		x := External{Cluster: externalEtcdCluster(), Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.has}, "cp2": {}},
+		x := External{Cluster: externalEtcdCluster(), Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.has},
+			"cp2": {}},
 			Found: c.found}
 		var got []string
 		for _, p := range x.Problems() {

@@ -41,7 +41,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		started = append(started, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
 	}
 	if len(unreachable) > 0 {
-		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", subjectWithVerb(unreachable, "is", "are")),
+		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", subjectWithVerb(unreachable, "is",
+			"are")),
 			"Bring the unreachable hosts back online or, if they are permanently lost, remove them from the "+
 				"cluster file")
 	}

@@ -145,8 +145,10 @@ func TestMembers(t *testing.T) {
 		want  string
 	}{
 		{"no changes", planes("cp1", "cp2", "cp3"), healthyCluster("cp1", "cp2", "cp3"), nil, ""},
-		{"one host unreachable", planes("cp1", "cp2", "cp3"), healthyCluster("cp1", "cp2", "cp3").unreachable("cp3"), nil, ""},
-		{"three to five", planes("cp1", "cp2", "cp3", "cp4", "cp5"), healthyCluster("cp1", "cp2", "cp3").fresh("cp4", "cp5"), nil,
+		{"one host unreachable", planes("cp1", "cp2", "cp3"), healthyCluster("cp1", "cp2", "cp3").unreachable("cp3"),
+			nil, ""},
+		{"three to five", planes("cp1", "cp2", "cp3", "cp4", "cp5"), healthyCluster("cp1", "cp2", "cp3").fresh("cp4",
+			"cp5"), nil,
 			`
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
@@ -177,7 +179,8 @@ cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
 warning: cp2 and cp3 are unreachable. If their members are down, etcd will refuse to add a member, because it would lose quorum if the new member failed to start. In that case, first bring cp2 and cp3 back online, or remove permanently lost hosts from the cluster file
 `},
 		{"three to five while a member on a reachable host is unhealthy", planes("cp1", "cp2", "cp3", "cp4", "cp5"),
-			healthyCluster("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.Quorum = false }).fresh("cp4", "cp5"), nil, `
+			healthyCluster("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.Quorum = false }).fresh("cp4",
+				"cp5"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380 after cp3 etcd
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd member cp4 votes
@@ -221,14 +224,16 @@ cp1 etcd member cp3 comes: listed at https://10.0.0.13:2380
 cp1 etcd member cp3 votes: votes at https://10.0.0.13:2380 after cp1 etcd member cp3 comes and cp3 etcd
 cp3 finds cp1=11,cp2=12,cp3=13
 `},
-		{"the leader on the first host is removed", planes("cp2", "cp3", "cp4"), healthyCluster("cp1", "cp2", "cp3").fresh("cp4"),
+		{"the leader on the first host is removed", planes("cp2", "cp3", "cp4"), healthyCluster("cp1", "cp2",
+			"cp3").fresh("cp4"),
 			[]string{"cp1"}, `
 cp2 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp2 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp2 etcd member cp4 comes and cp4 etcd
 cp2 etcd member cp1 leaves: without id-cp1 (cp1 leaves) after cp2 etcd member cp4 votes and API servers use the new etcd members and cp1 API server stopped
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 `},
-		{"five to three, the leader last", planes("cp3", "cp4", "cp5"), healthyCluster("cp1", "cp2", "cp3", "cp4", "cp5"),
+		{"five to three, the leader last", planes("cp3", "cp4", "cp5"), healthyCluster("cp1", "cp2", "cp3", "cp4",
+			"cp5"),
 			[]string{"cp1", "cp2"}, `
 cp3 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use the new etcd members and cp2 API server stopped
 cp3 etcd member cp1 leaves: without id-cp1 (cp1 leaves) after cp3 etcd member cp2 leaves and API servers use the new etcd members and cp1 API server stopped
@@ -246,7 +251,8 @@ cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380 after cp1 etcd membe
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp4 finds cp1=11,cp2=12,cp4=14
 `},
-		{"the same name on a new disk", planes("cp1", "cp2", "cp3"), healthyCluster("cp1", "cp2", "cp3").fresh("cp3"), nil, `
+		{"the same name on a new disk", planes("cp1", "cp2", "cp3"), healthyCluster("cp1", "cp2", "cp3").fresh("cp3"),
+			nil, `
 cp1 etcd member cp3 leaves: without id-cp3
 cp1 etcd member cp3 comes: listed at https://10.0.0.13:2380 after cp1 etcd member cp3 leaves
 cp1 etcd member cp3 votes: votes at https://10.0.0.13:2380 after cp1 etcd member cp3 comes and cp3 etcd
@@ -300,7 +306,8 @@ cp1 etcd member cp3 leaves: without id-cp3 after cp1 etcd member cp4 votes and A
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 `},
 		{"etcd moves to a dedicated host, and the old member runs the change",
-			"\n- {name: cp4, address: 10.0.0.14, roles: [etcd]}" + planes("cp1"), healthyCluster("cp1").fresh("cp4"), nil, `
+			"\n- {name: cp4, address: 10.0.0.14, roles: [etcd]}" + planes("cp1"), healthyCluster("cp1").fresh("cp4"),
+			nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp1 leaves: without id-cp1 after cp1 etcd member cp4 votes and API servers use the new etcd members and cp1 API server stopped
@@ -319,7 +326,8 @@ blocks: etcd would lose quorum after cp2 is removed (1 of 2 members healthy, 2 r
 		}(), nil, `
 blocks: cp3: the etcd data is stale: the cluster lists no member for this host; the member is not replaced, because its write-ahead log cannot be read. If the data is not needed, move /etc/kubernetes/manifests/etcd.yaml and then /var/lib/etcd/member to another directory on cp3, and run "kubewright apply"
 `},
-		{"no changes without a quorum", planes("cp1", "cp2", "cp4"), healthyCluster("cp1", "cp2", "cp3").unreachable("cp2",
+		{"no changes without a quorum", planes("cp1", "cp2", "cp4"), healthyCluster("cp1", "cp2",
+			"cp3").unreachable("cp2",
 			"cp3").host("cp1", func(e *facts.Etcd) { e.Quorum = false }).fresh("cp4"), []string{"cp3"}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

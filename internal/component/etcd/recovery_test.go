@@ -45,7 +45,8 @@ func TestMayRecover(t *testing.T) {
 		{"two survivors", "cp1", map[string]facts.Host{"cp1": survivor(), "cp2": survivor()}, false, ""},
 		{"manifest missing", "cp1",
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Manifests = nil })}, false, ""},
-		{"interrupted recovery", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}), "cp2": survivor()},
+		{"interrupted recovery", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}),
+			"cp2": survivor()},
 			true,
 			""},
 		{"the member has quorum", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"},
@@ -69,7 +70,8 @@ func TestMayRecover(t *testing.T) {
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) {
 				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.0-0"
 			})}, false, "cannot change the etcd version during a recovery"},
-		{"a worker", "w1", map[string]facts.Host{"w1": survivor()}, false, "w1 is not an etcd host in the cluster file"},
+		{"a worker", "w1", map[string]facts.Host{"w1": survivor()}, false,
+			"w1 is not an etcd host in the cluster file"},
 		{"unknown host", "x", nil, false, "x is not an etcd host in the cluster file"},
 		{"unreachable host", "cp1", map[string]facts.Host{"cp2": survivor()}, false, "cp1 is unreachable"},
 	} {
@@ -86,7 +88,8 @@ func TestMayRecover(t *testing.T) {
 func TestRecovery(t *testing.T) {
 	c := load(t, three, "")
 	in := RecoveryInput{
-		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": survivor(), "cp2": survivor()},
+		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": survivor(),
+			"cp2": survivor()},
 			Bundle: testBundle()}, Etcd: c.MainEtcd()},
 		Host: *c.Host("cp1"), Others: []string{"cp2", "old"},
 	}

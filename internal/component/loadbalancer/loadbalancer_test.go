@@ -59,8 +59,9 @@ func load(t *testing.T, more string) *cluster.Cluster {
 	return c
 }
 
-var all = map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24"), "cp2": withAddresses("10.0.0.12/24"), "cp3": withAddresses("10.0.0.13/24"),
-	"w1": withAddresses("10.0.0.21/24"), "w2": withAddresses("10.0.0.22/24"),
+var all = map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24"), "cp2": withAddresses("10.0.0.12/24"),
+	"cp3": withAddresses("10.0.0.13/24"),
+	"w1":  withAddresses("10.0.0.21/24"), "w2": withAddresses("10.0.0.22/24"),
 	"lb1": withAddresses("10.0.0.5/24"), "lb2": withAddresses("10.0.0.6/24")}
 
 // withAddresses returns the facts of a host with the given addresses on one interface.
@@ -232,10 +233,12 @@ func TestProblems(t *testing.T) {
 		{"host without a subnet", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/32")},
 			[]string{"cp1: the host cannot hold the virtual IP 10.0.0.10: the address is outside its subnet " +
 				"10.0.0.11/32 on eth0"}},
-		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24", "10.0.0.10/24")},
+		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24",
+			"10.0.0.10/24")},
 			[]string{"cp1: endpoint.address must be an unused virtual IP, but 10.0.0.10 is one of the host's own " +
 				"addresses (10.0.0.10/24 on eth0)"}},
-		{"another host's address", onControlPlanes, map[string]facts.Host{"w2": withAddresses("10.0.0.22/24", "10.0.0.10/32")},
+		{"another host's address", onControlPlanes, map[string]facts.Host{"w2": withAddresses("10.0.0.22/24",
+			"10.0.0.10/32")},
 			[]string{
 				"w2: the host has the virtual IP 10.0.0.10 on eth0, but only hosts with the role control-plane " +
 					"may hold it"}},

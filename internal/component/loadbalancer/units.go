@@ -36,7 +36,8 @@ func (p program) packaged() bool { return p.image == nil }
 
 // unitResources returns the resources that run the named unit. The unit is restarted when the image or one of restartOn
 // changes, and reloaded when config changes.
-func (p program) unitResources(name string, config resource.Resource, restartOn ...resource.Resource) []resource.Resource {
+func (p program) unitResources(name string, config resource.Resource,
+	restartOn ...resource.Resource) []resource.Resource {
 	unit := systemd.Unit{Name: name, Active: true, Enabled: true, ReloadOn: []resource.ID{config.ID()}}
 	if name == AddressUnit { // close connections while the host has the virtual IP, or watches hang for 45 s
 		unit.Pauses = Unit

@@ -71,7 +71,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // on them.
 func becomesNode(in component.Context, h v1alpha1.Host) bool {
 	f := in.Hosts[h.Name]
-	return in.Running && slices.Contains(h.Roles, v1alpha1.ControlPlane) && component.HasAPIServer(f) && !f.Kubernetes.Joined
+	return in.Running && slices.Contains(h.Roles, v1alpha1.ControlPlane) && component.HasAPIServer(f) &&
+		!f.Kubernetes.Joined
 }
 
 // Labels returns the desired labels of a host's Node.

@@ -39,7 +39,8 @@ func daemonOf(in component.Context, f facts.Host) daemon {
 
 // otherDaemons are competing time daemons, which would fight with chrony over the clock. They are declared as stopped
 // even if they are not running. Otherwise the next run would drop the resource and restore them.
-var otherDaemons = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service", "openntpd.service"}
+var otherDaemons = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service",
+	"openntpd.service"}
 
 // resources returns the resources that run chrony with the given configuration.
 func (d daemon) resources(configuration string) []resource.Resource {
