@@ -96,7 +96,7 @@ func TestAskingWithoutKeys(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
 	if _, _, err := applied(t, c, step(secretFile("x"))); err == nil ||
-		!strings.Contains(err.Error(), "there are no keys in this run") {
+		!strings.Contains(err.Error(), "this run has no keys") {
 		t.Errorf("%v", err)
 	}
 }

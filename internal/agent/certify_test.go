@@ -85,8 +85,8 @@ func TestLook(t *testing.T) {
 		certificates[0].Path != "/etc/kubernetes/pki/x.crt" {
 		t.Errorf("certificates = %+v, %s", certificates, why)
 	}
-	if why := found.Get(nodes.ID(), &[]kubeapi.NodeFound{}); !strings.Contains(why, "credentials") {
-		t.Errorf("the nodes report failed with %q, want an error about credentials", why)
+	if why := found.Get(nodes.ID(), &[]kubeapi.NodeFound{}); !strings.Contains(why, "kubeconfig") {
+		t.Errorf("the nodes report failed with %q, want an error about the kubeconfig", why)
 	}
 	for name, state := range h.State() {
 		if before[name] != state {

@@ -328,8 +328,8 @@ func (g *gatherer) selinux() string {
 }
 
 // containerInterfaces lists the name prefixes of interfaces that container networks create.
-var containerInterfaces = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-", "virbr", "kube-", "nodelocal",
-	"lxc", "cilium"}
+var containerInterfaces = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-",
+	"virbr", "kube-", "nodelocal", "lxc", "cilium"}
 
 // addresses returns the addresses at which other hosts may reach this one, best first, and their interfaces.
 func addresses() ([]netip.Addr, []facts.Interface, error) {
@@ -350,7 +350,8 @@ func addresses() ([]netip.Addr, []facts.Interface, error) {
 	var found []address
 	for _, l := range links {
 		name, index := l.Attrs().Name, l.Attrs().Index
-		if slices.ContainsFunc(containerInterfaces, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if slices.ContainsFunc(containerInterfaces,
+			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			continue
 		}
 		all, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })

@@ -41,7 +41,7 @@ func TestManifests(t *testing.T) {
 		"--initial-cluster=cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380", "--initial-cluster-state=existing",
 		"--advertise-client-urls=https://10.0.0.11:4001", "--initial-advertise-peer-urls=https://10.0.0.11:7001")
 	elsewhere := manifestOf("registry.k8s.io/etcd:3.7.3-0", "etcd", "--data-dir=/data/etcd")
-	const unreachable = "by its manifest, it listens for clients at no address of loopback"
+	const unreachable = "its manifest has no loopback address in --listen-client-urls"
 	for _, tt := range []struct {
 		name      string
 		files     map[string]string
@@ -130,7 +130,7 @@ func TestEtcd(t *testing.T) {
 	check("a member that is healthy", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp1, Members: members, Quorum: true})
 	check("no manifest", ask("cp2", manifests+"/etcd.yaml"), facts.Etcd{})
 	if got := ask("cp2", dir+"healthcheck-client.key"); got.ID != "" || got.Quorum ||
-		!strings.Contains(got.Unhealthy, "etcd cannot be asked: ") {
+		!strings.Contains(got.Unhealthy, "cannot load the credentials for etcd: ") {
 		t.Errorf("without credentials: %+v", got)
 	}
 	c.Stop("cp1")

@@ -509,7 +509,7 @@ func TestDamagedListIsLeftAlone(t *testing.T) {
 	h.write(t, agent.Dir+"/owned.json", "{")
 	before := h.State()
 	_, _, err := applied(t, h.session(t), step(h.file("/etc/a", "a\n")))
-	if err == nil || !strings.Contains(err.Error(), "owned.json cannot be understood") ||
+	if err == nil || !strings.Contains(err.Error(), "cannot parse "+agent.Dir+"/owned.json") ||
 		len(differences(before, h.State())) > 0 {
 		t.Errorf("%v: %q", err, differences(before, h.State()))
 	}
@@ -623,7 +623,7 @@ func TestNothingIsWrittenWithoutTheLock(t *testing.T) {
 	h := newHost(t)
 	before := h.State()
 	c, _ := h.connect(t)
-	want := "nothing is written without the machine's lock"
+	want := "cannot change the host without holding its lock"
 	none := func(agent.Progress) {}
 	check := func(what string, err error) {
 		t.Helper()
@@ -702,9 +702,9 @@ func TestBlobs(t *testing.T) {
 	short := h.file("/etc/a", strings.Repeat("x", 200_000))
 	h.blobs[short.Digest] = h.blobs[short.Digest][:150_000]
 	for what, f := range map[string]files.File{
-		"is that of sha256:":                wrong,
-		"the content of " + short.Digest:    short,
-		"the store has no sha256:012345678": {Path: "/etc/a", Digest: "sha256:0123456789"},
+		"got " + resource.DigestOf([]byte("b\n")): wrong,
+		"expected " + short.Digest:                short,
+		"the store has no sha256:012345678":       {Path: "/etc/a", Digest: "sha256:0123456789"},
 	} {
 		if _, _, err := applied(t, c, step(f)); err == nil || !strings.Contains(err.Error(), what) {
 			t.Errorf("%v, want %q", err, what)
@@ -936,7 +936,7 @@ func TestErrorsTravel(t *testing.T) {
 	}
 	_, _, err := applied(t, c, step(kernel.Sysctl{Name: "a.b", Value: "1"}))
 	if _, ok := errors.AsType[resource.BlockedError](err); !ok ||
-		!strings.Contains(err.Error(), "sysctl a.b: it is 0 and cannot be set to 1: mounted read-only") {
+		!strings.Contains(err.Error(), "sysctl a.b: the value is 0 and cannot be set to 1: mounted read-only") {
 		t.Errorf("blocked: %v", err)
 	}
 	_, _, err = applied(t, c, step(kernel.Sysctl{Name: "a.c", Value: "1"}))
@@ -1014,7 +1014,7 @@ func TestCheck(t *testing.T) {
 		t.Errorf("%q, %v", unhealthy, err)
 	}
 	if _, err := c.Check(t.Context(), []resource.Probe{systemd.UnitActive{Name: "none.service"}}); err == nil ||
-		!strings.Contains(err.Error(), "systemd knows no unit none.service") {
+		!strings.Contains(err.Error(), "systemd unit none.service not found") {
 		t.Errorf("Check of a missing unit = %v, want a permanent error", err)
 	}
 }

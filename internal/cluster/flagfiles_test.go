@@ -16,11 +16,11 @@ func TestFlagFiles(t *testing.T) {
 	for _, c := range [][3]string{
 		{authentication, AnonymousSection, "<nil>"},
 		{authentication, "\ufeffjwt: []\r\n", "<nil>"},
-		{authentication, "anonymous: {enabled: false}", "mine refuses anonymous requests"},
-		{authentication, "anonymous: {enabled: true, conditions: [{path: /livez}]}", "mine refuses anonymous requests"},
+		{authentication, "anonymous: {enabled: false}", "mine rejects anonymous requests"},
+		{authentication, "anonymous: {enabled: true, conditions: [{path: /livez}]}", "mine rejects anonymous requests"},
 		{authentication, "a: [", "authentication-config: mine is not valid YAML"},
 		{profiles, "clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}", "<nil>"},
-		{profiles, "profiles: []", "scheduler.extraArgs.config: mine names no kubeconfig"},
+		{profiles, "profiles: []", "scheduler.extraArgs.config: mine sets no kubeconfig"},
 		{"", "a: [", "<nil>"},
 	} {
 		dir := t.TempDir()

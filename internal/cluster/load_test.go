@@ -29,10 +29,10 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 		{policy: "policy", corefile: "Corefile"},
 		{},
 		{policy: "other", corefile: "empty",
-			says: []string{`audit.policy: other is a "ConfigMap" of "v1"; expected a Policy of audit.k8s.io/v1`,
+			says: []string{`audit.policy: other has kind "ConfigMap" and apiVersion "v1"; expected an audit.k8s.io/v1 Policy`,
 				"addons.coreDNS.corefile: empty is empty"}},
 		{policy: "ruleless", says: []string{"audit.policy: ruleless has no rules"}},
-		{policy: "text", says: []string{"audit.policy: text cannot be read"}},
+		{policy: "text", says: []string{"audit.policy: cannot parse text"}},
 		{policy: "none", corefile: "none", says: []string{"audit.policy: ", "addons.coreDNS.corefile: "}},
 	} {
 		spec := &v1alpha1.Cluster{Audit: v1alpha1.Audit{Policy: c.policy},

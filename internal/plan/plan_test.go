@@ -222,8 +222,8 @@ func TestLookTwice(t *testing.T) {
 Warnings
   drain m3: Pods: 1 (default/a) → moved to other nodes
   drain m3: Pod default/b: present → lost: it has no controller
-  drain m3: data in emptyDir volumes: of default/a → lost
-  drain m3: PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited for, 10m0s at most
+  drain m3: data in emptyDir volumes: used by default/a → lost
+  drain m3: PodDisruptionBudget default/web: blocks eviction: it needs 2 healthy Pods and has 2 → wait up to 10m0s
 
 m1
   drain m3
@@ -295,12 +295,12 @@ func TestWarningsInColor(t *testing.T) {
 	const red, yellow, plain = "\x1b[31m", "\x1b[33m", "\x1b[0m"
 	want := "Warnings" + plain + `
 ` + red + `  drain w1: data in emptyDir volumes: of a/b → lost` + plain + `
-` + red + `  w1: all that the cluster stored there is lost` + plain + `
+` + red + `  w1: all cluster data on the host is deleted` + plain + `
 ` + yellow + `  c1, c2: unit old.service is removed` + plain + `
-` + yellow + `  c1, c2: static Pod kube-apiserver restarts, 1 host of control planes at a time` + plain + `
+` + yellow + `  c1, c2: static Pod kube-apiserver restarts, 1 host of the control planes at a time` + plain + `
 ` + yellow +
-		`  c1, c2: static Pod kube-scheduler restarts (it reads scheduler.conf only when it starts), 1 host of control planes at a time` + plain + `
-` + yellow + `  c1, c2: unit kubelet.service restarts, 1 host of control planes at a time` + plain + `
+		`  c1, c2: static Pod kube-scheduler restarts (it reads scheduler.conf only when it starts), 1 host of the control planes at a time` + plain + `
+` + yellow + `  c1, c2: unit kubelet.service restarts, 1 host of the control planes at a time` + plain + `
 ` + yellow + `  w1: unit haproxy.service stops` + plain + `
 ` + yellow + `  w1: static Pod kube-apiserver stops` + plain + `
 ` + yellow + `  Node w1 is deleted` + plain + `
@@ -334,7 +334,7 @@ func TestWarningsAtTheEnd(t *testing.T) {
 		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Careful: true})
 	}
 	got := text(t, p, plan.TextOptions{Notes: true, Columns: 80, Rows: 24})
-	if strings.Count(got, "loss 19\n") != 1 || !strings.Contains(got, "loss 11\n  11 more; all are above\n\nPlan: ") {
+	if strings.Count(got, "loss 19\n") != 1 || !strings.Contains(got, "loss 11\n  11 more; see the full list above\n\nPlan: ") {
 		t.Errorf("with Notes set, got\n%s", got)
 	}
 }
@@ -416,9 +416,9 @@ func TestTriggers(t *testing.T) {
 		{"nothing changes", upToDate(), ""},
 		{"a file changes", with(upToDate(), "file /etc/a.conf", edited()), "restart (because /etc/a.conf changes)"},
 		{"a file changed before", with(upToDate(), "unit a.service", pending),
-			"restart (because /etc/token changed and it was not restarted since)"},
+			"restart (because /etc/token changed and the unit has not been restarted since)"},
 		{"both", both,
-			"restart (because /etc/a.conf changes, and because /etc/token changed and it was not restarted since)"},
+			"restart (because /etc/a.conf changes, and because /etc/token changed and the unit has not been restarted since)"},
 		{"the file is blocked", with(upToDate(), "file /etc/a.conf",
 			resource.Observed{Blocked: "it is a directory"}), ""},
 		{"the file is unknown", with(upToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
@@ -459,7 +459,7 @@ func TestCleanUpComesLast(t *testing.T) {
 	w.replaces = resource.ID{Kind: "unit", Name: "old.service"}
 	p = w.plan(t)
 	if last := p.Graph[len(p.Graph)-1]; len(last.Requires) != 3 || last.Requires[2].Of[0].Host != "m1" ||
-		last.Requires[2].Name != "nothing needs unit old.service any more" {
+		last.Requires[2].Name != "the replacement of unit old.service" {
 		t.Errorf("the cleanup requires %v; want it to wait for m1", last.Requires)
 	}
 	if c := p.Steps[len(p.Steps)-1]; c.Changes[0].Resource.Name != "/etc/old" ||
@@ -569,12 +569,12 @@ func TestOverride(t *testing.T) {
 func TestCheckSeesMistakes(t *testing.T) {
 	a, b := id("m1", "a"), id("m1", "b")
 	for want, steps := range map[string][]plan.Step{
-		"two steps are called m1 a":     {{StepID: a}, {StepID: a}},
-		`names the group "x"`:           {{StepID: a, Group: "x"}},
-		"waits for m1 b, which is none": {{StepID: a, Requires: []plan.Condition{plan.After(b)}}},
-		"m1 has the resource unit a.service twice": {{StepID: a, Resources: []resource.Resource{unit}},
+		"duplicate step m1 a":         {{StepID: a}, {StepID: a}},
+		`refers to unknown group "x"`: {{StepID: a, Group: "x"}},
+		"waits for unknown step m1 b": {{StepID: a, Requires: []plan.Condition{plan.After(b)}}},
+		"m1 has a duplicate resource unit a.service": {{StepID: a, Resources: []resource.Resource{unit}},
 			{StepID: b, Resources: []resource.Resource{unit}}},
-		"wait for each other: m1 a for m1 b for m1 a": {{StepID: a, Requires: []plan.Condition{plan.After(b)}},
+		"dependency cycle: m1 a waits for m1 b waits for m1 a": {{StepID: a, Requires: []plan.Condition{plan.After(b)}},
 			{StepID: b, Requires: []plan.Condition{plan.After(a)}}},
 	} {
 		if _, err := plan.Make(plan.Input{Steps: steps}); err == nil || !strings.Contains(err.Error(), want) {
@@ -602,7 +602,8 @@ func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 	if err := plan.Check(steps(1), nil); err != nil {
 		t.Error(err)
 	}
-	if err := plan.Check(steps(2), nil); err == nil || !strings.Contains(err.Error(), "m2 a for m2 c for m2 a") {
+	if err := plan.Check(steps(2), nil); err == nil ||
+		!strings.Contains(err.Error(), "m2 a waits for m2 c waits for m2 a") {
 		t.Errorf("got %v, want a cycle when both steps are needed", err)
 	}
 }

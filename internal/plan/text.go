@@ -159,7 +159,8 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 	for i, r := range s.Unknown {
 		// When the API server is unreachable, all of its objects are unknown for the same reason.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
-			t.printf(red, "    ? %s unknown; --full shows all\n", countNoun(more, "more resource is", "more resources are"))
+			t.printf(red, "    ? %s unknown; --full shows all\n",
+				countNoun(more, "more resource is", "more resources are"))
 			break
 		}
 		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
@@ -265,7 +266,8 @@ func (t *textWriter) summary(p *Plan) {
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
 		plural(n.Hosts, "host"))
 	if n.Disturb > 0 {
-		t.printf(yellow, " %s a running service.", countNoun(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
+		t.printf(yellow, " %s a running service.",
+			countNoun(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
 	}
 	if n.Unhealthy > 0 {
 		t.printf(yellow, " %s up to date but unhealthy.", countNoun(n.Unhealthy, "step is", "steps are"))

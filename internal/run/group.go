@@ -31,7 +31,8 @@ type trials struct {
 }
 
 func newTrials() *trials {
-	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{}, passed: map[string]bool{}}
+	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{},
+		passed: map[string]bool{}}
 }
 
 // recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other

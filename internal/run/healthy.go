@@ -63,7 +63,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 			lastReason = why
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
-		if fixes := remediations(probes, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
+		fixes := remediations(probes, unhealthy)
+		if len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
 			patience = time.Time{}
 			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: fixes}, e.progress(n)); err != nil {
 				return err

@@ -39,7 +39,7 @@ var sampleRun = []event.Event{
 	at(6.5, event.Event{Kind: event.StepStarted, Host: "m1", Step: "b", After: "m2 a"}),
 	at(9, event.Event{Kind: event.StepFailed, Host: "m1", Step: "b", Error: "cannot bind"}),
 	at(9, event.Event{Kind: event.StepSkipped, Host: "m1", Step: "c"}),
-	at(9.5, event.Event{Kind: event.RunDone, Error: "not everything is as it shall be"}),
+	at(9.5, event.Event{Kind: event.RunDone, Error: "the run did not complete"}),
 }
 
 func TestJournal(t *testing.T) {
@@ -95,7 +95,7 @@ func TestDamagedJournal(t *testing.T) {
 		want    string
 	}{
 		"cut":   {string(line) + "\n" + string(line[:20]), 1, ""},
-		"wrong": {string(line) + "\nx\n", 1, "line 2 of the record cannot be understood"},
+		"wrong": {string(line) + "\nx\n", 1, "cannot parse line 2 of the run journal"},
 		"empty": {"", 0, ""},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name+".jsonl"), []byte(c.content), 0o600); err != nil {
@@ -174,7 +174,8 @@ func TestOutcomes(t *testing.T) {
 		"failed":     sampleRun,
 		"declined": {sampleRun[0], at(1, event.Event{Kind: event.RunDeclined}),
 			at(2, event.Event{Kind: event.RunDone, Error: "nothing was changed"})},
-		"interrupted": {sampleRun[0], at(1, interrupted), at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
+		"interrupted": {sampleRun[0], at(1, interrupted),
+			at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
 	} {
 		if r := run.MakeReport(events); r.Outcome != want {
 			t.Errorf("%s, want %s", r.Outcome, want)

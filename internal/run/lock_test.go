@@ -68,8 +68,8 @@ func TestLock(t *testing.T) {
 		{name: "one host is unreachable", holders: []string{"gone", "", ""}, asked: "b c"},
 		{name: "one connection is lost", holders: []string{"", "", ""}, err: lost, asked: "a b c"},
 		{name: "two hosts are unreachable", holders: []string{"gone", "", "gone"}, asked: "b -b",
-			want: "the locks of most of the 3 control-plane and etcd hosts are needed, so that no two runs change " +
-				"the cluster at once, but only 1 could be had: a does not answer\nc does not answer"},
+			want: "cannot lock a majority of the 3 control plane and etcd hosts (locked: 1), which is required to " +
+				"keep two runs from changing the cluster at once: a is unreachable\nc is unreachable"},
 		{name: "one host cannot be locked", holders: []string{"", "", ""}, err: broken, asked: "a b -a",
 			want: "/run is read-only"},
 		{name: "busy", holders: []string{"", "", "other"}, waits: true, asked: "a b c -a -b"},
@@ -101,7 +101,7 @@ func TestLock(t *testing.T) {
 						busy.Holder.Run != "other" {
 						t.Errorf("%v", err)
 					}
-					if len(waits) != 1 || !strings.Contains(waits[0], "another run holds the lock of c: anna on desk") {
+					if len(waits) != 1 || !strings.Contains(waits[0], "another run holds the lock on c: anna on desk") {
 						t.Errorf("wait messages = %q, want one that names the holder", waits)
 					}
 					if hosts["a"].holder != "" || hosts["b"].holder != "" {

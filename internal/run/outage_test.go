@@ -105,8 +105,8 @@ func TestOutageIsRefused(t *testing.T) {
 		if err != nil || l.at("begin m1 etcd") >= 0 || len(r.Broken) > 0 {
 			t.Errorf("%+v, %v: %q", r, err, l.log)
 		}
-		checkLines(t, "failed", failures(r.Failed), "m1 etcd: nothing was changed: to stop on m1, etcd must be healthy on 2 "+
-			"other hosts, but is on 1 (m3: connection refused). Repair the unhealthy hosts (\"kubewright doctor\" shows "+
+		checkLines(t, "failed", failures(r.Failed), "m1 etcd: nothing was changed: stopping it on m1 requires etcd to be healthy on 2 "+
+			"other hosts, but it is healthy on 1 (m3: connection refused). Repair the unhealthy hosts (\"kubewright doctor\" shows "+
 			"why they fail), then apply again")
 	})
 }

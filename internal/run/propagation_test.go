@@ -54,7 +54,7 @@ func TestFailurePropagates(t *testing.T) {
 				if c.runs {
 					checkLines(t, "skipped", failures(r.Skipped))
 				} else {
-					checkLines(t, "skipped", failures(r.Skipped), "m2 last: m1 first failed")
+					checkLines(t, "skipped", failures(r.Skipped), `m2 last: step "first" failed on m1`)
 				}
 			})
 		})
@@ -94,7 +94,7 @@ func TestCycleAfterAFailure(t *testing.T) {
 		if err != nil || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
 		}
-		checkLines(t, "skipped", failures(r.Skipped), "m2 a: m1 a failed", "m3 b: m1 a failed")
+		checkLines(t, "skipped", failures(r.Skipped), `m2 a: step "a" failed on m1`, `m3 b: step "a" failed on m1`)
 	})
 }
 

@@ -321,9 +321,9 @@ func TestSkipped(t *testing.T) {
 		}
 		checkLines(t, "failed", failures(r.Failed), "m1 broken: the disk is full")
 		checkLines(t, "skipped", failures(r.Skipped),
-			"m1 last: m1 broken failed",
-			"m1 next: m1 broken failed",
-			"m2 both: m1 broken failed")
+			`m1 last: step "broken" failed on m1`,
+			`m1 next: step "broken" failed on m1`,
+			`m2 both: step "broken" failed on m1`)
 		for _, f := range r.Skipped {
 			if !errors.Is(f.Err, cause) {
 				t.Errorf("the error of %s does not wrap the original cause", f.Step)
@@ -354,11 +354,11 @@ func TestNotBegun(t *testing.T) {
 		}
 		checkLines(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
-			"m3 unknown: file /a: what is there could not be found out: input/output error")
+			"m3 unknown: file /a: current state is unknown: input/output error")
 		// a step with an unknown resource is reported as skipped
 		checkLines(t, "StepFailed events", l.failed, "m3 blocked")
 		checkLines(t, "skipped", failures(r.Skipped),
-			"m3 b: m1 is not there: no route to host", "m3 c: m2 cannot be worked on: its clock is off")
+			"m3 b: m1 is unreachable: no route to host", "m3 c: m2 is blocked: its clock is off")
 		if !errors.Is(r.Failed[0].Err, run.ErrUnknown) && !errors.Is(r.Failed[1].Err, run.ErrUnknown) {
 			t.Error("no failure wraps ErrUnknown")
 		}
@@ -398,9 +398,9 @@ func TestHostGivenUp(t *testing.T) {
 			t.Errorf("it took %d s, want 10 s: %q", seconds, l.log)
 		}
 		lost := (&agent.LostError{Host: "m1", Err: errors.New("no route to host")}).Error()
-		checkLines(t, "failed", failures(r.Failed), "m1 etcd: "+lost+" (tried 3 times)", "m2 begun: m1 was lost",
-			"m2 waits: m1 was lost")
-		checkLines(t, "skipped", failures(r.Skipped), "m2 builds on it: m2 begun failed")
+		checkLines(t, "failed", failures(r.Failed), "m1 etcd: "+lost+" (after 3 attempts)",
+			"m2 begun: m1 became unreachable", "m2 waits: m1 became unreachable")
+		checkLines(t, "skipped", failures(r.Skipped), `m2 builds on it: step "begun" failed on m2`)
 	})
 }
 
@@ -470,7 +470,7 @@ func TestHeldBack(t *testing.T) {
 		if err != nil || r.Done != 1 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		const why = "m1 failed, so no further one is disrupted"
+		const why = "m1 failed, so no more hosts are disrupted"
 		checkLines(t, "skipped", failures(r.Skipped), "m2 next: "+why, "m2 restart: "+why)
 	})
 }
@@ -528,10 +528,10 @@ func TestGroups(t *testing.T) {
 			seconds: 3, most: 2, done: 5},
 		{name: "the canary fails", n: 5, group: plan.Group{AtOnce: 2, Canary: true, StopAfter: 1},
 			change: always(disrupts), apply: fails("m1"),
-			seconds: 1, most: 1, failed: 1, skipped: 4, why: "m1 failed, so no further one is disrupted"},
+			seconds: 1, most: 1, failed: 1, skipped: 4, why: "m1 failed, so no more hosts are disrupted"},
 		{name: "stop after two failures", n: 6, group: plan.Group{AtOnce: 1, StopAfter: 2}, change: always(disrupts),
 			apply:   fails("m2", "m4"),
-			seconds: 4, most: 1, done: 2, failed: 2, skipped: 2, why: "m2, m4 failed, so no further one is disrupted"},
+			seconds: 4, most: 1, done: 2, failed: 2, skipped: 2, why: "m2, m4 failed, so no more hosts are disrupted"},
 		{name: "no limit on failures", n: 3, group: plan.Group{AtOnce: 1}, change: always(disrupts),
 			apply: fails("m1", "m2", "m3"), seconds: 3, most: 1, failed: 3},
 		{name: "additions are not disruptive", n: 4, group: plan.Group{AtOnce: 1, MinHealthy: 4}, change: always(adds),
@@ -544,13 +544,13 @@ func TestGroups(t *testing.T) {
 		{name: "too few are healthy", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, apply: fails("m1"),
 			change:  func(i int) plan.StepChange { return []plan.StepChange{repairs, disrupts, disrupts}[i] },
 			seconds: 1, most: 1, failed: 1, skipped: 2,
-			why: "1 of the other members are healthy, and 2 have to be while it is disrupted"},
+			why: "only 1 of the other members are healthy; 2 must be healthy to disrupt this host"},
 		{name: "the broken one is repaired first", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2},
 			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, disrupts, repairs}[i] },
 			seconds: 3, most: 1, done: 3},
 		{name: "one member is unreachable", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, gone: "m1",
 			change: always(disrupts),
-			most:   0, skipped: 2, why: "1 of the other members are healthy, and 2 have to be while it is disrupted"},
+			most:   0, skipped: 2, why: "only 1 of the other members are healthy; 2 must be healthy to disrupt this host"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -620,9 +620,9 @@ func TestHealthyForAWhile(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		checkLines(t, "failed", failures(r.Failed),
-			"m1 restart: all is in place, but after 3m0s it is unhealthy: scheduler: unknown flag: --no-such-flag")
-		checkLines(t, "skipped", failures(r.Skipped), "m2 restart: m1 failed, so no further one is disrupted",
-			"m3 restart: m1 failed, so no further one is disrupted")
+			"m1 restart: the configuration is applied, but still unhealthy after 3m0s: scheduler: unknown flag: --no-such-flag")
+		checkLines(t, "skipped", failures(r.Skipped), "m2 restart: m1 failed, so no more hosts are disrupted",
+			"m3 restart: m1 failed, so no more hosts are disrupted")
 		if !slices.Equal(r.Broken["members"], []string{"m1"}) {
 			t.Errorf("Broken = %v, want m1", r.Broken)
 		}
@@ -928,10 +928,10 @@ func TestRetries(t *testing.T) {
 		{name: "the agent cancels the call", err: context.Canceled, times: 2, seconds: 3},
 		{name: "lost while connecting", err: lost, times: 2, connect: true, seconds: 3},
 		{name: "busy", err: fmt.Errorf("packages: %w", busy), times: 4, seconds: 15},
-		{name: "lost permanently", err: lost, times: 99, want: "m1 a: m1: the agent was lost: cut (tried 5 times)",
+		{name: "lost permanently", err: lost, times: 99, want: "m1 a: m1: lost the connection to the agent: cut (after 5 attempts)",
 			seconds: 15},
 		{name: "busy for minutes", err: busy, times: 40, seconds: 15 + 36*15},
-		{name: "busy permanently", err: busy, times: 99, want: "m1 a: dpkg is busy (tried for 10m0s)", seconds: 600},
+		{name: "busy permanently", err: busy, times: 99, want: "m1 a: dpkg is busy (retried for 10m0s)", seconds: 600},
 		{name: "blocked", err: resource.BlockedError{Reason: "no"}, times: 1, want: "m1 a: no"},
 		{name: "wrong", err: errors.New("it failed"), times: 1, want: "m1 a: it failed"},
 	} {
@@ -975,7 +975,7 @@ func TestEnsures(t *testing.T) {
 	}{
 		{name: "eventually", healthy: 20 * time.Second, seconds: 20},
 		{name: "never", healthy: time.Hour, seconds: 180,
-			want: "m1 a: all is in place, but after 3m0s it is unhealthy: unit-active a: cannot bind"},
+			want: "m1 a: the configuration is applied, but still unhealthy after 3m0s: unit-active a: cannot bind"},
 		{name: "hopeless", err: errors.New("there is no such unit"), want: "m1 a: there is no such unit"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -1042,7 +1042,7 @@ func TestInterrupt(t *testing.T) {
 		if l.at("end m1 a") != 10 || l.at("begin m1 b") >= 0 || int(time.Since(l.start).Seconds()) != 10 {
 			t.Errorf("after %v: %q", time.Since(l.start), l.log)
 		}
-		if l.at("run-interrupted : finishing what is in progress; interrupt again to cut it off") != 5 {
+		if l.at("run-interrupted : finishing the running steps; interrupt again to abort them") != 5 {
 			t.Errorf("no RunInterrupted event after 5 s: %q", l.log)
 		}
 	})
@@ -1100,7 +1100,7 @@ func TestCure(t *testing.T) {
 		{"recovers by itself", 70 * time.Second, false, 1, 70, ""},
 		{"the remediation helps", time.Hour, true, 2, 76, ""},
 		{"the remediation does not help", time.Hour, false, 2, 180,
-			"m1 a: all is in place, but after 3m0s it is unhealthy: static-pod etcd: it is down"},
+			"m1 a: the configuration is applied, but still unhealthy after 3m0s: static-pod etcd: it is down"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -1145,8 +1145,7 @@ func TestHangingCheck(t *testing.T) {
 			t.Error(err)
 		}
 		checkLines(t, "failed", failures(r.Failed),
-			"m1 a: all is in place, but whether it is healthy could not be found out within 3m0s: the check did not "+
-				"come to an end")
+			"m1 a: the configuration is applied, but the health check did not finish within 3m0s")
 	})
 }
 

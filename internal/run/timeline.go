@@ -121,7 +121,8 @@ func MakeTimeline(events []event.Event) *Timeline {
 	}
 	t.Started = events[0].Time
 	t.Elapsed = events[len(events)-1].Time.Sub(t.Started)
-	g := &timelineBuilder{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{}, current: newRound(0)}
+	g := &timelineBuilder{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{},
+		current: newRound(0)}
 	for _, v := range events {
 		g.event(v)
 	}

@@ -122,7 +122,7 @@ func TestTimeline(t *testing.T) {
 			done(8, "m1", "a"),
 		}, []string{
 			first, "m1 connected false", "m1 a 1s+7s #2", "  file /a 1s+1s", "  file /b 6s+1s",
-			"  wait 2s+1s refused", "  wait 3s+1s forbidden", "  wait 4s+2s trying again: its connection ended",
+			"  wait 2s+1s refused", "  wait 3s+1s forbidden", "  wait 4s+2s retrying: its connection ended",
 			"  wait 7.5s+500ms refused", "  said 4s its connection ended",
 			"round 1 at 1s",
 		}},

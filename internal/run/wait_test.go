@@ -46,12 +46,12 @@ func TestWaits(t *testing.T) {
 		}
 		checkLines(t, "told", told,
 			// m1 a and m4 a have started, because steps that disrupt nothing go first.
-			"0: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
-				"progress, on all hosts together; m5 a for one [m1 a m2 a]",
-			"2: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
-				"progress, on all hosts together; m5 a for m1 b, m2 a [m1 b m2 a]",
-			"4: m3 a for a slot [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
-			"8: m3 a for a slot [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
+			"0: m2 a for a slot [] the limit of 2 parallel steps is reached; m3 a for a slot [] the limit of 2 "+
+				"parallel steps is reached; m5 a for one [m1 a m2 a]",
+			"2: m2 a for a slot [] the limit of 2 parallel steps is reached; m3 a for a slot [] the limit of 2 "+
+				"parallel steps is reached; m5 a for m1 b, m2 a [m1 b m2 a]",
+			"4: m3 a for a slot [] at most 1 of the members may be disrupted at a time; m5 a for m1 b, m2 a [m2 a]",
+			"8: m3 a for a slot [] at most 1 of the members may be disrupted at a time; m5 a for m1 b, m2 a [m2 a]",
 			"9: ", "10: ", "13: ", "17: ")
 	})
 }
@@ -80,7 +80,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 		if r, err := l.run(t, context.Background()); err != nil || r.Done != 0 || !r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
 		}
-		checkLines(t, "told", told, "2: m1 a for a slot: the run is interrupted")
+		checkLines(t, "told", told, "2: m1 a for a slot: the run was interrupted")
 	})
 }
 

@@ -117,7 +117,8 @@ func manyHosts() *story {
 		switch h := name(i); {
 		case i == 77 || i == 78:
 		case i == 0:
-			s.send(newEvent(event.StepStarted, h, "control plane"), withMessage(newEvent(event.StepWaiting, h, "control plane"), refused))
+			s.send(newEvent(event.StepStarted, h, "control plane"),
+				withMessage(newEvent(event.StepWaiting, h, "control plane"), refused))
 		case i < 20: // nothing to do
 		case i < 60:
 			s.send(newEvent(event.StepStarted, h, "images"), newEvent(event.StepDone, h, "images"))
@@ -220,32 +221,38 @@ func TestHosts(t *testing.T) {
 			"7s|connecting|uploading"},
 		{"answered", func(s *story) { s.send(newEvent(event.HostConnected, "m", "")) }, "|answered|"},
 		{"unreachable", func(s *story) { s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route")) },
-			"7s|no answer|no route"},
+			"7s|unreachable|no route"},
 		{"reconnecting while unreachable", func(s *story) {
-			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"), withMessage(newEvent(event.HostConnecting, "m", ""),
-				"connecting"))
-		}, "7s|no answer|no route"},
+			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"),
+				withMessage(newEvent(event.HostConnecting, "m", ""),
+					"connecting"))
+		}, "7s|unreachable|no route"},
 		{"back", func(s *story) {
-			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"), newEvent(event.HostConnected, "m", ""),
+			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"),
+				newEvent(event.HostConnected, "m", ""),
 				event.Event{Kind: event.RoundStarted, Total: 3})
 		}, "|nothing to do|"},
 		{"lost", func(s *story) { s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.HostLost, "m", "")) },
-			"7s|connecting|connecting again"},
+			"7s|connecting|reconnecting"},
 		{"in progress", func(s *story) {
 			s.send(newEvent(event.StepStarted, "m", "etcd"), newEvent(event.StepStarted, "m", "images"))
 		}, "7s|etcd|"},
 		{"working on a resource", func(s *story) {
-			s.send(newEvent(event.StepStarted, "m", "etcd"), event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd",
-				Resource: "file a"})
+			s.send(newEvent(event.StepStarted, "m", "etcd"),
+				event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd",
+					Resource: "file a"})
 		}, "7s|etcd|file a"},
 		{"not healthy yet", func(s *story) {
-			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepWaiting, "m", "etcd"), "no"))
+			s.send(newEvent(event.StepStarted, "m", "etcd"),
+				withMessage(newEvent(event.StepWaiting, "m", "etcd"), "no"))
 		}, "7s|etcd|waiting: no"},
 		{"retrying", func(s *story) {
-			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"))
-		}, "7s|etcd|trying again: locked"},
+			s.send(newEvent(event.StepStarted, "m", "etcd"),
+				withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"))
+		}, "7s|etcd|retrying: locked"},
 		{"progress after a retry", func(s *story) {
-			s.send(newEvent(event.StepStarted, "m", "etcd"), withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"),
+			s.send(newEvent(event.StepStarted, "m", "etcd"),
+				withMessage(newEvent(event.StepRetried, "m", "etcd"), "locked"),
 				event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd", Resource: "file a"})
 		}, "7s|etcd|file a"},
 		{"between two steps", func(s *story) {
@@ -267,39 +274,39 @@ func TestHosts(t *testing.T) {
 				event.Event{Kind: event.RoundStarted, Total: 1})
 		}, "|nothing to do|"},
 		{"skipped", func(s *story) { s.send(withMessage(newEvent(event.StepSkipped, "m", "a"), "cp etcd: no")) },
-			"|not begun|cp etcd: no"},
+			"|skipped|cp etcd: no"},
 		{"waits for a step that has not started", func(s *story) { s.waits([]run.Wait{waits}) },
-			"7s|kubelet|waits for cp joining"},
+			"7s|kubelet|waiting for cp node join configuration"},
 		{"waits for a step", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "joining"))
 			s.waits([]run.Wait{waits})
-		}, "7s|kubelet|waits for cp joining: in progress"},
+		}, "7s|kubelet|waiting for cp node join configuration: in progress"},
 		{"waits for a step that waits", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "joining"),
 				withMessage(newEvent(event.StepWaiting, "cp", "joining"), "no"))
 			s.waits([]run.Wait{waits})
-		}, "7s|kubelet|waits for cp joining: waiting: no"},
+		}, "7s|kubelet|waiting for cp node join configuration: waiting: no"},
 		{"waits for a step queued behind another", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "cp", "etcd"))
 			s.waits([]run.Wait{waits})
-		}, "7s|kubelet|waits for cp joining: cp etcd: in progress"},
+		}, "7s|kubelet|waiting for cp node join configuration: cp etcd: in progress"},
 		{"waits for a host that waits", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), newEvent(event.StepStarted, "c2", "etcd"))
 			s.waits([]run.Wait{waits, {Step: other, For: "most", Of: []plan.StepID{{Host: "c3", Name: "etcd"},
 				{Host: "c2", Name: "etcd"}}}})
-		}, "7s|kubelet|waits for cp joining: c2 etcd: in progress"},
+		}, "7s|kubelet|waiting for cp node join configuration: c2 etcd: in progress"},
 		{"waits for a host without a slot", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "a slot", Why: "one at once"}})
-		}, "7s|kubelet|waits for cp joining: cp joining waits for a slot: one at once"},
+		}, "7s|kubelet|waiting for cp node join configuration: cp node join configuration is waiting for a slot: one at once"},
 		{"waits for an unreachable host", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), withError(newEvent(event.HostFailed, "cp", ""), "no route"))
 			s.waits([]run.Wait{waits})
-		}, "7s|kubelet|waits for cp joining: cp does not answer: no route"},
+		}, "7s|kubelet|waiting for cp node join configuration: cp is unreachable: no route"},
 		{"wait for each other", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "m kubelet", Of: []plan.StepID{m}}})
-		}, "7s|kubelet|waits for cp joining"},
+		}, "7s|kubelet|waiting for cp node join configuration"},
 		{"starts before the wait is reported", func(s *story) {
 			s.send(newEvent(event.StepStarted, "m", "kubelet"))
 			s.waits([]run.Wait{waits})
@@ -308,7 +315,7 @@ func TestHosts(t *testing.T) {
 		{"interrupted while waiting", func(s *story) {
 			s.waits([]run.Wait{waits})
 			s.send(event.Event{Kind: event.RunInterrupted})
-		}, "|kubelet|begins no more"},
+		}, "|kubelet|not started"},
 	} {
 		s := newStory()
 		s.host("m").since = begin
@@ -321,7 +328,7 @@ func TestHosts(t *testing.T) {
 		if l.more != max(0, len(s.hosts["m"].running)-1) {
 			t.Errorf("%s: %d more steps are in progress", c.what, l.more)
 		}
-		if l.red != strings.Contains("FAILED no answer", l.what) {
+		if l.red != strings.Contains("FAILED unreachable", l.what) {
 			t.Errorf("%s: red is %t", c.what, l.red)
 		}
 	}
@@ -332,8 +339,8 @@ func TestHead(t *testing.T) {
 		tell func(s *story)
 		want string
 	}{
-		{func(*story) {}, "apply prod, 7s: looking at hosts"},
-		{func(s *story) { s.send(newEvent(event.HostConnecting, "m", "")) }, "apply prod, 7s: looking at hosts"},
+		{func(*story) {}, "apply prod, 7s: inspecting hosts"},
+		{func(s *story) { s.send(newEvent(event.HostConnecting, "m", "")) }, "apply prod, 7s: inspecting hosts"},
 		{func(s *story) { s.send(withMessage(newEvent(event.HostConnecting, "m", ""), "connecting")) },
 			"apply prod, 7s: connecting to hosts"},
 		{func(s *story) {
@@ -342,18 +349,19 @@ func TestHead(t *testing.T) {
 		{func(s *story) {
 			s.send(event.Event{Kind: event.RoundStarted, Total: 1}, newEvent(event.StepStarted, "m", "a"),
 				newEvent(event.StepDone, "m", "a"))
-		}, "apply prod, 7s: 1 of 1 step done, looking again"},
+		}, "apply prod, 7s: 1 of 1 step done, checking the result"},
 		{func(s *story) {
 			s.send(event.Event{Kind: event.RoundStarted, Total: 1}, newEvent(event.StepFailed, "m", "a"),
 				event.Event{Kind: event.RoundStarted, Total: 5})
-			s.send(newEvent(event.StepFailed, "m", "a"), newEvent(event.StepSkipped, "m", "b"), newEvent(event.StepSkipped, "m", "c"))
-		}, "apply prod, 7s: 0 of 5 steps done, 1 failed, 2 not begun, round 2"},
+			s.send(newEvent(event.StepFailed, "m", "a"), newEvent(event.StepSkipped, "m", "b"),
+				newEvent(event.StepSkipped, "m", "c"))
+		}, "apply prod, 7s: 0 of 5 steps done, 1 failed, 2 skipped, round 2"},
 		{func(s *story) {
 			s.send(event.Event{Kind: event.RoundStarted, Total: 4}, newEvent(event.StepStarted, "m", "a"),
 				event.Event{Kind: event.RunInterrupted})
-		}, "apply prod, 7s: interrupted, finishing 1 step in progress, 0 of 4 steps done"},
-		{func(s *story) { s.after(3600) }, "apply prod, 1h00m: looking at hosts"},
-		{func(s *story) { s.after(118) }, "apply prod, 2m05s: looking at hosts"},
+		}, "apply prod, 7s: interrupted, waiting for 1 step to finish, 0 of 4 steps done"},
+		{func(s *story) { s.after(3600) }, "apply prod, 1h00m: inspecting hosts"},
+		{func(s *story) { s.after(118) }, "apply prod, 2m05s: inspecting hosts"},
 	} {
 		s := newStory()
 		c.tell(s)

@@ -60,13 +60,13 @@ func TestTerminal(t *testing.T) {
 		v.send(event.Event{Kind: event.ResourceProgress, Host: "m1", Step: "runtime", Resource: "program containerd",
 			Message: "40 %"})
 		has("while it works", "m2: FAILED: unreachable\n", "apply prod, 0s: 0 of 3 steps done",
-			"m1      0s  runtime: program containerd: 40 %", "m2      0s  no answer: unreachable")
+			"m1      0s  runtime: program containerd: 40 %", "m2      0s  unreachable: unreachable")
 		if !v.reds["m2: FAILED: unreachable"] {
 			t.Errorf("the failure is not red; red rows = %v", v.reds)
 		}
 		v.Waits([]run.Wait{{Step: plan.StepID{Host: "m3", Name: "kubelet"}, For: "m1 runtime",
 			Of: []plan.StepID{{Host: "m1", Name: "runtime"}}}})
-		has("while another waits", "m3      0s  kubelet: waits for m1 runtime: program containerd:")
+		has("while another waits", "m3      0s  kubelet: waiting for m1 runtime: program containerd:")
 		// Elapsed times advance even without events.
 		time.Sleep(3 * time.Second)
 		has("later", "apply prod, 3s", "m1      2s")
@@ -77,7 +77,7 @@ func TestTerminal(t *testing.T) {
 		for i := range 500 {
 			v.send(newEvent(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
 		}
-		has("with 500 hosts", "running         501  runtime 501", "not answering     1  m2")
+		has("with 500 hosts", "running         501  runtime 501", "unreachable       1  m2")
 		if n := strings.Count(v.shows(), "\n"); n >= 10 {
 			t.Errorf("%d rows are drawn on a screen of 10", n)
 		}
@@ -119,7 +119,7 @@ func TestInterruptedTerminal(t *testing.T) {
 		v.shows()
 		_, _ = v.Write([]byte("^C\r\n$ "))
 		want := "interrupted: " + run.InterruptedMessage +
-			"\n\napply prod, 0s: interrupted, finishing 1 step in progress, 0 of 3 steps …\n  m1      0s  runtime\n^C\n$"
+			"\n\napply prod, 0s: interrupted, waiting for 1 step to finish, 0 of 3 steps …\n  m1      0s  runtime\n^C\n$"
 		if got := v.shows(); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
@@ -195,13 +195,13 @@ func TestShow(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		v.send(newEvent(event.HostLost, "m1", ""))
 		if got, want := v.shows(),
-			"m1: the connection was lost; connecting again\n\nlooked 2s ago, 70x10"; got != want {
+			"m1: connection lost; reconnecting\n\nlooked 2s ago, 70x10"; got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 		v.Close()
 		_, _ = v.Write([]byte("$ "))
 		if got, want := v.shows(),
-			"m1: the connection was lost; connecting again\n\nlooked 2s ago, 70x10\n$"; got != want {
+			"m1: connection lost; reconnecting\n\nlooked 2s ago, 70x10\n$"; got != want {
 			t.Errorf("after Close, got\n%s\nwant\n%s", got, want)
 		}
 	})

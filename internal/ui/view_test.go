@@ -33,7 +33,7 @@ func TestPlainAndJSON(t *testing.T) {
 		_, text, _ := strings.Cut(strings.TrimSpace(line), "  ")
 		said = append(said, text)
 	}
-	want := "m1: runtime|m1: runtime: FAILED: no room|m1: images: not begun: m1 runtime: no room"
+	want := "m1: runtime|m1: runtime: FAILED: no room|m1: images: skipped: m1 runtime: no room"
 	if got := strings.Join(said, "|"); got != want {
 		t.Errorf("plain lines are %q, not %q", got, want)
 	}
@@ -77,8 +77,8 @@ func TestLongWaits(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.Close()
 		j.Close()
-		const want = "   5.0s  m3: kubelet\n  10.0s  m2: kubelet: waits for a slot: one at once\n" +
-			"  15.0s  m5: kubelet: waits for a slot: one at once\n  70.0s  interrupted: finishing\n"
+		const want = "   5.0s  m3: kubelet\n  10.0s  m2: kubelet: waiting for a slot: one at once\n" +
+			"  15.0s  m5: kubelet: waiting for a slot: one at once\n  70.0s  interrupted: finishing\n"
 		if plain.String() != want {
 			t.Errorf("plain lines are\n%s\nwant\n%s", plain.String(), want)
 		}

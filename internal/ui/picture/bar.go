@@ -42,7 +42,8 @@ const (
 // drawBar draws a span. Its label may use the lane up to next, the start of the following span, minus taken pixels that
 // another label uses.
 func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
-	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step", Tell: tooltip(s)}
+	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
+		Tell: tooltip(s)}
 	text, least := plan.DisplayName(s.Step), float64(leastLabel)
 	switch {
 	case s.Critical > 0:

@@ -240,7 +240,7 @@ func fleet(hosts int) []event.Event {
 	}
 	slices.SortStableFunc(events, func(a, b event.Event) int { return a.Time.Compare(b.Time) })
 	return append(events, event.Event{Time: events[len(events)-1].Time.Add(time.Second), Kind: event.RunDone,
-		Error: "not everything is as it shall be"})
+		Error: "the run did not complete"})
 }
 
 // TestManyHosts checks that a page with 500 hosts shows all of them and stays small enough for browsers.
@@ -256,7 +256,7 @@ func TestManyHosts(t *testing.T) {
 	}
 	c := draw(run.MakeTimeline(events))
 	if len(c.Rows) != 1+maxFull || len(c.Thin.Rows) != 500-maxFull ||
-		c.Thin.Name+": "+c.Thin.Tell != "476 more: one line each, the last to end first; half of them ended by 1m2s" {
+		c.Thin.Name+": "+c.Thin.Tell != "476 more: one line per host, slowest first; half of them finished by 1m2s" {
 		t.Fatalf("%d full rows and %d thin rows, titled %s: %s", len(c.Rows), len(c.Thin.Rows), c.Thin.Name, c.Thin.Tell)
 	}
 	below := 0
@@ -290,8 +290,8 @@ func TestManyHosts(t *testing.T) {
 	}
 	if c := draw(many); len(c.Thin.Rows) != maxThin ||
 		!strings.HasPrefix(c.Thin.Tell,
-			"one line each, those where something failed first, then the last to end; half of them ended by 1.0s") ||
-		!strings.Contains(c.Thin.Tell, "the 7 that ended first are left out") {
+			"one line per host, failed hosts first, then the slowest; half of them finished by 1.0s") ||
+		!strings.Contains(c.Thin.Tell, "the 7 that finished first are omitted") {
 		t.Errorf("with more than maxThin hosts, got %d lines: %s", len(c.Thin.Rows), c.Thin.Tell)
 	}
 }
