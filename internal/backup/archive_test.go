@@ -115,16 +115,16 @@ func TestArchiveIsRefused(t *testing.T) {
 		changed[at] ^= 1
 		refused("changed", changed, key, "")
 	}
-	refused("not a backup", []byte("hello, this is a text of somebody's"), key, "or no backup")
-	refused("another key", whole, newKey(t), "none of the keys given opens it")
-	refused("newer format", sealed(t, Info{Format: Format + 1}, nil, state, key), key, "use a newer one")
+	refused("not a backup", []byte("hello, this is a text of somebody's"), key, "or not a backup")
+	refused("another key", whole, newKey(t), "none of the given keys can decrypt")
+	refused("newer format", sealed(t, Info{Format: Format + 1}, nil, state, key), key, "use a newer kubewright")
 
 	damaged := slices.Clone(state)
 	damaged[5] ^= 1
 	for what, c := range map[string]struct {
 		state []byte
 		want  string
-	}{"damaged": {damaged, "its checksum is another one"}, "truncated": {state[:len(state)-700], "truncated"}} {
+	}{"damaged": {damaged, "checksum mismatch"}, "truncated": {state[:len(state)-700], "truncated"}} {
 		i := info
 		i.State = int64(len(c.state))
 		if err := Write(io.Discard, []age.Recipient{key.Recipient()}, i, nil, bytes.NewReader(c.state)); err == nil ||
@@ -138,7 +138,7 @@ func TestArchiveIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	if err := a.WriteState(failing{full}); !errors.Is(err, full) || strings.Contains(err.Error(), "damaged") {
+	if err := a.WriteState(failing{full}); !errors.Is(err, full) || strings.Contains(err.Error(), "corrupt") {
 		t.Errorf("a full disk is reported as %v", err)
 	}
 }

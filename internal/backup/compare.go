@@ -41,8 +41,8 @@ var importantKinds = []struct{ key, kind string }{
 }
 
 // transientKinds lists the kinds that the cluster creates and deletes on its own. A comparison ignores them.
-var transientKinds = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices", "services/endpoints",
-	"ranges", "pods", "replicasets", "controllerrevisions", "certificatesigningrequests"}
+var transientKinds = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices",
+	"services/endpoints", "ranges", "pods", "replicasets", "controllerrevisions", "certificatesigningrequests"}
 
 // registry is the prefix of all etcd keys that the API server writes.
 const registry = "/registry/"

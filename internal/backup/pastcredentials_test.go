@@ -73,15 +73,16 @@ func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 // A temporary cluster does not use the backup's keys, but they are still checked because a restore needs them.
 func TestOpeningChecksTheKeysOfTheBackup(t *testing.T) {
 	for _, c := range []struct{ file, replacement, want string }{
-		{"ca.key", "etcd/ca.key", "no usable CA ca: the key does not belong"},
-		{"etcd/ca.key", "ca.key", "no usable CA etcd/ca: the key does not belong"},
+		{"ca.key", "etcd/ca.key", "no usable CA ca: the private key does not match"},
+		{"etcd/ca.key", "ca.key", "no usable CA etcd/ca: the private key does not match"},
 		{"ca.crt", "missing", "no usable CA ca"},
 		{"sa.key", "missing", "no usable service account signing key"},
 		{"sa.pub", "missing", "no usable service account public key"},
 	} {
 		a := archiveWithKeys(t)
 		a.Files["/pki/"+c.file] = a.Files["/pki/"+c.replacement]
-		if _, err := startPast(t.Context(), a, t.TempDir(), t.Logf); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := startPast(t.Context(), a, t.TempDir(), t.Logf); err == nil ||
+			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.file, err, c.want)
 		}
 	}

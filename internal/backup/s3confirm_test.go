@@ -117,7 +117,8 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			t.Parallel()
 			cluster := newOrigin(t)
 			taken := func(at time.Time) Info {
-				return noError(cluster.key.Sign(Info{Format: Format, Name: backupName("prod", "m1", at), Cluster: "prod",
+				return noError(cluster.key.Sign(Info{Format: Format, Name: backupName("prod", "m1", at),
+					Cluster:   "prod",
 					ClusterID: "id", Host: "m1", Time: at, Revision: at.Unix(), Size: c.size}))
 			}
 			now := time.Now().UTC().Truncate(time.Second)

@@ -94,9 +94,9 @@ func TestStoreRefuses(t *testing.T) {
 		code, want string
 	}{
 		"clock": {http.StatusForbidden, "RequestTimeTooSkewed",
-			"the clocks here and there are more than 15 minutes apart"},
-		"secret": {http.StatusForbidden, "SignatureDoesNotMatch", "it does not accept the secret key"},
-		"none":   {http.StatusNotFound, "NoSuchBucket", "it has no bucket none: create it first"},
+			"the clocks of this machine and the store differ by more than 15 minutes"},
+		"secret": {http.StatusForbidden, "SignatureDoesNotMatch", "the secret key was rejected"},
+		"none":   {http.StatusNotFound, "NoSuchBucket", "bucket none does not exist: create it first"},
 		"other":  {http.StatusConflict, "Unheard", "Unheard: no"},
 	} {
 		answers["/"+bucket] = refuse(c.status, c.code)
@@ -104,7 +104,7 @@ func TestStoreRefuses(t *testing.T) {
 		s := S3{Called: "offsite", Endpoint: server.URL, Region: "eu", Bucket: bucket, AccessKey: "key",
 			SecretKey: "secret"}
 		_, err := s.List(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "the store offsite ("+server.URL+"): "+c.want) ||
+		if err == nil || !strings.Contains(err.Error(), "store offsite ("+server.URL+"): "+c.want) ||
 			asked.Load() != 1 {
 			t.Errorf("%s: after %d requests: %v; want %q", bucket, asked.Load(), err, c.want)
 		}

@@ -49,7 +49,8 @@ func (o origin) files() []File {
 // infoAt returns the metadata of a backup taken the given number of hours after a fixed start time.
 func infoAt(hour int) Info {
 	at := time.Date(2026, 12, 20, 13+hour, 0, 0, 0, time.UTC)
-	return Info{Format: Format, Name: backupName("prod", "m1", at), Cluster: "prod", ClusterID: "id", Time: at, Host: "m1",
+	return Info{Format: Format, Name: backupName("prod", "m1", at), Cluster: "prod", ClusterID: "id",
+		Time: at, Host: "m1",
 		Revision: int64(100 + hour), State: int64(len(fakeSnapshot(1))), Keys: Keys{Directory: "/pki"}}
 }
 
@@ -126,7 +127,7 @@ func TestOriginOfArchives(t *testing.T) {
 	}{
 		"signed":            {genuine, trusted, "", ""},
 		"unsigned":          {of(ours, false, nil), trusted, "is unsigned", ""},
-		"another signer":    {of(other, true, nil), trusted, "", "its signature is by " + string(other.key.Signer())},
+		"another signer":    {of(other, true, nil), trusted, "", "it is signed by " + string(other.key.Signer())},
 		"forged, unsigned":  {of(other, false, nil), trusted, "", "does not contain this cluster's backup key"},
 		"no known signer":   {genuine, nil, "cannot be verified", ""},
 		"no cluster ID":     {of(ours, true, func(i *Info) { i.ClusterID = "" }), nil, "", "no cluster ID"},
@@ -228,7 +229,8 @@ func (o origin) host(t *testing.T) Host {
 
 func (d Directory) add(t *testing.T, i Info, content []byte) {
 	t.Helper()
-	if err := errors.Join(os.WriteFile(d.file(i.Name, backupSuffix), content, 0o600), d.Note(t.Context(), i)); err != nil {
+	if err := errors.Join(os.WriteFile(d.file(i.Name, backupSuffix), content, 0o600),
+		d.Note(t.Context(), i)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -256,7 +258,7 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 			t.Errorf("signing %v: got %+v, want one %s backup with a test", signing, all, want)
 		}
 		i.ClusterID = ""
-		wantText(t, "no cluster ID", errorText(h.write(t.Context(), &i, nil)), "could not be restored")
+		wantText(t, "no cluster ID", errorText(h.write(t.Context(), &i, nil)), "would not be restorable")
 	}
 }
 
@@ -271,14 +273,14 @@ func TestHostRefusesForgedBackups(t *testing.T) {
 	i, content = other.backup(t, ours, infoAt(1), false)
 	add("it has no signature", i, content)
 	_, content = other.backup(t, ours, infoAt(2), true)
-	add("its signature is by", infoAt(2), content)
+	add("it is signed by", infoAt(2), content)
 	if tested, err := h.testNewest(t.Context(), namedStore{"", d}, true); tested || err != nil {
 		t.Errorf("the timer selects a forged backup: %v", err)
 	}
 	_, content = other.backup(t, ours, infoAt(3), false)
 	add("it has no signature", noError(ours.key.Sign(infoAt(3))), content)
 	_, content = ours.backup(t, ours, infoAt(-1), true)
-	add("its file contains the backup", noError(ours.key.Sign(infoAt(4))), content)
+	add("its file contains backup", noError(ours.key.Sign(infoAt(4))), content)
 
 	h.Say = func(text string) { t.Errorf("a forged backup is being used: %s", text) }
 	for name, refusal := range want {

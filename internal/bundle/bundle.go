@@ -137,8 +137,8 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	if d.Platform != nil {
 		p.Platform = d.Platform.String()
 	}
-	if err := checkPrintable(p.Name, p.Component, p.Version, p.Revision, p.Licences, p.Source, p.Sum, p.Choice, p.KubeadmTag,
-		p.Platform, p.Verified); err != nil {
+	if err := checkPrintable(p.Name, p.Component, p.Version, p.Revision, p.Licences, p.Source, p.Sum, p.Choice,
+		p.KubeadmTag, p.Platform, p.Verified); err != nil {
 		return p, err
 	}
 	switch d.ArtifactType {

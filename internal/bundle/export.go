@@ -84,8 +84,8 @@ func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size i
 	}
 	defer f.Close()
 	sum := sha256.New()
-	if err := writeFile(t, "blobs/sha256/"+h.Hex, countingReader{ctx, io.TeeReader(io.LimitReader(f, size), sum), count},
-		size); err != nil {
+	if err := writeFile(t, "blobs/sha256/"+h.Hex,
+		countingReader{ctx, io.TeeReader(io.LimitReader(f, size), sum), count}, size); err != nil {
 		return fmt.Errorf("exporting blob %s: %w", h, err)
 	}
 	if hex.EncodeToString(sum.Sum(nil)) != h.Hex {

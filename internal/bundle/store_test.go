@@ -242,7 +242,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 			"bundle v1.36.0 for linux/amd64: programs thing, shared",
 		}},
 		{"flipped", func(p string) error { return os.WriteFile(p, []byte("Shared"), 0o600) }, shared,
-			"damaged: its content has another digest", nil},
+			"damaged: its content does not match its digest", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if err := c.harm(s.BlobPath(c.blob)); err != nil {
@@ -427,19 +427,19 @@ func TestImportRefusesWhatIsWrong(t *testing.T) {
 		{"nothing", nil, "bundle export"},
 		{"a changed blob", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			return name, bytes.ReplaceAll(b, []byte("shared"), []byte("Shared"))
-		}), "damaged"},
+		}), "corrupt"},
 		{"a missing blob", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			if strings.HasSuffix(name, shared.Hex) {
 				return "", nil
 			}
 			return name, b
-		}), "the blob " + shared.String() + " is missing"},
+		}), "blob " + shared.String() + " is missing"},
 		{"path traversal", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			if strings.HasSuffix(name, shared.Hex) {
 				return "blobs/sha256/../../../../evil", b
 			}
 			return name, b
-		}), "no blob"},
+		}), "not a blob"},
 		{"no index", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			if name == indexFile {
 				return "", nil
@@ -451,7 +451,7 @@ func TestImportRefusesWhatIsWrong(t *testing.T) {
 				return name, []byte(`{"schemaVersion":2,"manifests":[]}`)
 			}
 			return name, b
-		}), "names no bundles"},
+		}), "contains no bundles"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			to := newStore(t)
@@ -627,7 +627,7 @@ func TestIndexIsLost(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.Dir(), indexFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Verify(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "lost") {
+	if _, err := s.Verify(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "is missing index.json") {
 		t.Errorf("verifying: %v", err)
 	}
 	if u, err := s.Unneeded(); err == nil {
@@ -746,7 +746,7 @@ func TestPruneMindsWhatChanged(t *testing.T) {
 	}
 	checkStore(t, s, "v1.36.0 for linux/amd64")
 	found.drop[0].Digest.Hex = strings.Repeat("0", 64)
-	if _, err := s.Prune(t.Context(), found); err == nil || !strings.Contains(err.Error(), "again since") {
+	if _, err := s.Prune(t.Context(), found); err == nil || !strings.Contains(err.Error(), "in the meantime") {
 		t.Errorf("pruning a bundle that was replaced: %v", err)
 	}
 	checkStore(t, s, "v1.36.0 for linux/amd64")

@@ -54,10 +54,10 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 
 func TestEditsRefuseWhatTheyWouldDamage(t *testing.T) {
 	for text, want := range map[string]string{
-		"# a\u2028\u2028# b\n" + flow: "line 1 has a line break (U+2028) within it",
-		"#\n# a\r\r\n" + flow:         "line 2 has a line break (U+000D) within it",
-		"# Gr\xf6\xdfe\n" + flow:      "f:1:5: the line is not UTF-8",
-		"```\n" + flow + "```\n":      "f:1:1: the line is a code fence",
+		"# a\u2028\u2028# b\n" + flow: "line 1 contains an unusual line break character (U+2028)",
+		"#\n# a\r\r\n" + flow:         "line 2 contains an unusual line break character (U+000D)",
+		"# Gr\xf6\xdfe\n" + flow:      "f:1:5: the line is not valid UTF-8",
+		"```\n" + flow + "```\n":      "f:1:1: the line is a Markdown code fence",
 	} {
 		for name, edit := range edits() {
 			if got, err := edit([]byte(text)); err == nil || got != nil || !strings.Contains(err.Error(), want) {

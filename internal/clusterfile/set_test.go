@@ -47,9 +47,9 @@ func TestSet(t *testing.T) {
 
 func TestSetRefuses(t *testing.T) {
 	for tail, want := range map[string]string{
-		"": "it would not be valid", "colour: red\n": "colour",
-		"certificates: {authorities: {etcd: &both {generation: 5}, kubernetes: *both}}\n": "to 2 by hand",
-		"certificates: {authorities: {kubernetes: &both {generation: 5}, etcd: *both}}\n": "to 2 by hand",
+		"": "would be invalid", "colour: red\n": "colour",
+		"certificates: {authorities: {etcd: &both {generation: 5}, kubernetes: *both}}\n": "to 2 manually",
+		"certificates: {authorities: {kubernetes: &both {generation: 5}, etcd: *both}}\n": "to 2 manually",
 	} {
 		_, err := Set("cluster.yaml", []byte(oneHost+tail), "certificates.authorities.etcd.distrust", 2)
 		if err == nil || !strings.Contains(err.Error(), want) {

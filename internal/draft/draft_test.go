@@ -97,7 +97,7 @@ func TestFullIsValid(t *testing.T) {
 
 func TestFileRefuses(t *testing.T) {
 	if _, err := File(Input{Name: "prod", Hosts: hosts(2), ControlPlanes: 3}); err == nil ||
-		!strings.Contains(err.Error(), "of 2 hosts, 3 cannot be control planes") {
+		!strings.Contains(err.Error(), "cannot have 3 control plane nodes with 2 hosts") {
 		t.Errorf("more control planes than hosts: %v", err)
 	}
 	if _, err := File(Input{Name: "prod"}); err == nil {

@@ -41,8 +41,10 @@ func TestLookedAt(t *testing.T) {
 			addressed("10.0.0.12", "fd00::12", "172.17.0.1")), inspectedHost("10.0.0.13", "gamma", nil),
 			inspectedHost("10.0.0.21", "delta", nil)},
 		"looked-odd": {
-			inspectedHost("10.0.0.11", "debian", small), inspectedHost("203.0.113.12", "debian", addressed("192.168.7.12", "fd00::12")),
-			inspectedHost("node3.example.com", "localhost.localdomain", addressed("fd00::13", "10.0.0.13", "10.9.0.13")),
+			inspectedHost("10.0.0.11", "debian", small),
+			inspectedHost("203.0.113.12", "debian", addressed("192.168.7.12", "fd00::12")),
+			inspectedHost("node3.example.com", "localhost.localdomain",
+				addressed("fd00::13", "10.0.0.13", "10.9.0.13")),
 			{Address: "10.0.0.14", Unreachable: "10.0.0.14:22: no route to host.\nIs it on?"},
 			inspectedHost("10.0.0.15", "w2", func(f *facts.Host) {
 				f.Identity = facts.Identity{Cluster: "2c4e", ClusterName: "old"}
@@ -55,7 +57,8 @@ func TestLookedAt(t *testing.T) {
 		"looked-named": {name("cp", inspectedHost("10.0.0.11", "alpha", small)), inspectedHost("10.0.0.12", "cp", nil),
 			inspectedHost("10.0.0.13", "alpha", nil), inspectedHost("10.0.0.21", "w1", small), {Address: "10.0.0.22"}},
 		"looked-routed": {inspectedHost("203.0.113.11", "", addressed("10.0.2.15")),
-			inspectedHost("203.0.113.12", "", addressed("10.0.2.15")), inspectedHost("203.0.113.13", "", addressed("fd00::13"))},
+			inspectedHost("203.0.113.12", "", addressed("10.0.2.15")),
+			inspectedHost("203.0.113.13", "", addressed("fd00::13"))},
 	} {
 		t.Run(golden, func(t *testing.T) { sameFile(t, golden, Input{Name: "prod", Hosts: hosts}) })
 	}
@@ -88,7 +91,8 @@ func TestNamed(t *testing.T) {
 // Hosts keep their order, except that hosts that are too small move to the end.
 func TestArranged(t *testing.T) {
 	list := []Host{inspectedHost("10.0.0.11", "a", small), {Address: "10.0.0.12", Unreachable: "no route to host"},
-		inspectedHost("10.0.0.13", "c", nil), inspectedHost("10.0.0.14", "d", small), inspectedHost("10.0.0.15", "e", nil)}
+		inspectedHost("10.0.0.13", "c", nil), inspectedHost("10.0.0.14", "d", small),
+		inspectedHost("10.0.0.15", "e", nil)}
 	order := func(list []Host) (s string) {
 		for _, h := range list {
 			s += h.Address[len(h.Address)-1:]

@@ -186,7 +186,8 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			mode, overlay := n.get("mode"), n.get("overlay")
 			tunnel := cases{"": "vxlan", "vxlan": "vxlan", "bird": "ipip", "ipip": "ipip"}[mode.peek()]
 			encapsulate(f, encapsulation(tunnel, cmp.Or(overlay.peek(), "Always")), mode, overlay)
-			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))}, rule{"ipAutodetectionMethod", notCarried(byAddress)},
+			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))},
+				rule{"ipAutodetectionMethod", notCarried(byAddress)},
 				rule{"wireguard", only("false", noWireGuard)})
 		}},
 		{"nodeLocalLoadBalancing", notNeeded("each worker runs a local load balancer unless endpoint.kind is set")},

@@ -64,12 +64,12 @@ func TestEncryption(t *testing.T) {
 		{"written by the first release", begin + "resources:\n- resources:\n  - secrets\n  - configmaps\n" + secretbox,
 			"secretbox", []string{"secrets", "configmaps"}, ""},
 		{"written by the first release, with a wildcard", begin + "resources:\n- resources:\n  - *.*\n" + secretbox, "", nil,
-			"no EncryptionConfiguration"},
+			"not a valid EncryptionConfiguration"},
 		{"KMS provider", begin + "resources:\n- resources: [secrets]\n  providers: [{kms: {name: vault}}, " +
 			"{identity: {}}]\n", "kms", []string{"secrets"}, ""},
 		{"several", begin + "resources:\n- resources: [secrets]\n" + secretbox +
 			"- resources: [events]\n  providers: [{identity: {}}]\n", "several", []string{"secrets", "events"}, ""},
-		{"a key in the wrong place", begin + "resources: tiger\n", "", nil, "no EncryptionConfiguration"},
+		{"a key in the wrong place", begin + "resources: tiger\n", "", nil, "not a valid EncryptionConfiguration"},
 		{"nothing", "", "", nil, "no resources"},
 		{"no providers", begin + "resources: [{resources: [secrets]}]\n", "", nil, "resources[0]"},
 	} {

@@ -42,9 +42,9 @@ func TestCheckOwnCA(t *testing.T) {
 	windows := bytes.ReplaceAll(good.Certificate, []byte("\n"), []byte("\r\n"))
 	for says, pair := range map[string]KeyPair{
 		"<nil>":            {Certificate: windows, Key: good.Key},
-		"name constraints": named, "both servers and clients": servers, "not that of a CA": leaf,
-		"does not belong": {Certificate: good.Certificate, Key: root.Key},
-		"comes first":     {Certificate: slices.Concat(root.Certificate, good.Certificate)},
+		"name constraints": named, "both server and client": servers, "not a CA certificate": leaf,
+		"does not match":  {Certificate: good.Certificate, Key: root.Key},
+		"must start with": {Certificate: slices.Concat(root.Certificate, good.Certificate)},
 		"passphrase":      {Certificate: good.Certificate, Key: encode("ENCRYPTED PRIVATE KEY", []byte("x"))},
 	} {
 		if got := fmt.Sprint(CheckOwnCA(pair.Certificate, pair.Key)); !strings.Contains(got, says) {

@@ -97,12 +97,12 @@ func TestCA(t *testing.T) {
 		want             string
 	}{
 		"right":               {ca.Certificate, ca.Key, ""},
-		"key of another CA":   {ca.Certificate, other.Key, "does not belong"},
-		"none":                {leaf, leafKey, "not that of a CA"},
-		"no certificate":      {nil, ca.Key, "no certificate"},
-		"no key":              {ca.Certificate, nil, "no private key"},
-		"corrupt key":         {ca.Certificate, encode(ecKeyBlock, []byte("x")), "damaged"},
-		"corrupt certificate": {encode(certificateBlock, []byte("x")), ca.Key, "cannot be read"},
+		"key of another CA":   {ca.Certificate, other.Key, "does not match"},
+		"none":                {leaf, leafKey, "not a CA certificate"},
+		"no certificate":      {nil, ca.Key, "no PEM certificate"},
+		"no key":              {ca.Certificate, nil, "no PEM private key"},
+		"corrupt key":         {ca.Certificate, encode(ecKeyBlock, []byte("x")), "corrupt"},
+		"corrupt certificate": {encode(certificateBlock, []byte("x")), ca.Key, "cannot parse"},
 	} {
 		_, err := ParseCA(c.certificate, c.key)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -246,15 +246,15 @@ func TestSignRefuses(t *testing.T) {
 		at      time.Time
 		want    string
 	}{
-		"a forged signature": {apiServer(), encode(requestBlock, forged), now, "did not prove"},
+		"a forged signature": {apiServer(), encode(requestBlock, forged), now, "invalid signature"},
 		"another algorithm": {apiServer(), request(t, newKey(t, ECDSAP384)), now,
-			"is of ECDSA-P384, not of ECDSA-P256"},
-		"no request":        {apiServer(), []byte("x"), now, "none in PEM form"},
-		"a certificate":     {apiServer(), ca.Certificate, now, "none in PEM form"},
-		"a corrupt request": {apiServer(), encode(requestBlock, block.Bytes[:20]), now, "cannot be read"},
+			"uses ECDSA-P384, expected ECDSA-P256"},
+		"no request":        {apiServer(), []byte("x"), now, "not a PEM certificate request"},
+		"a certificate":     {apiServer(), ca.Certificate, now, "not a PEM certificate request"},
+		"a corrupt request": {apiServer(), encode(requestBlock, block.Bytes[:20]), now, "cannot parse"},
 		"no name":           {with(func(r *Request) { r.CommonName = "" }), good, now, "needs a common name"},
-		"no usage":          {with(func(r *Request) { r.Server = false }), good, now, "neither"},
-		"no validity":       {with(func(r *Request) { r.Validity = 0 }), good, now, "not be valid"},
+		"no usage":          {with(func(r *Request) { r.Server = false }), good, now, "server or client"},
+		"no validity":       {with(func(r *Request) { r.Validity = 0 }), good, now, "positive validity"},
 		"expired CA":        {apiServer(), good, now.Add(2 * year), "expired on 2027-03-01"},
 	} {
 		if _, err := Sign(ca, c.r, c.request, c.at); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -286,28 +286,28 @@ func TestProblem(t *testing.T) {
 		"one of two CAs":   {fine, key, slices.Concat(other.Certificate, ca.Certificate), now, ""},
 		"two thirds later": {fine, key, ca.Certificate, now.Add(year*2/3 - time.Hour), ""},
 		"close to expiry": {fine, key, ca.Certificate, now.Add(year*2/3 + time.Hour),
-			"it expires on 2027-03-01, and less than a third of its time is left"},
+			"it expires on 2027-03-01, and less than a third of its lifetime is left"},
 		"already expired": {fine, key, ca.Certificate, now.Add(2 * year), "it expired on 2027-03-01"},
 		"not yet valid": {fine, key, ca.Certificate, now.Add(-time.Hour),
-			"it is not valid before 2026-03-01 11:55 UTC; is the machine's clock right?"},
-		"another key":    {fine, another, ca.Certificate, now, "its key is another's"},
-		"another CA":     {fine, key, other.Certificate, now, "it is of another CA"},
-		"no CA":          {fine, key, nil, now, "its CA: there is no certificate in PEM form"},
-		"no certificate": {nil, key, ca.Certificate, now, "there is no certificate in PEM form"},
-		"no key":         {fine, nil, ca.Certificate, now, "there is no private key in PEM form"},
+			"it is not valid before 2026-03-01 11:55 UTC; check the host's clock"},
+		"another key":    {fine, another, ca.Certificate, now, "it does not match its private key"},
+		"another CA":     {fine, key, other.Certificate, now, "it was signed by a different CA"},
+		"no CA":          {fine, key, nil, now, "its CA: no PEM certificate found"},
+		"no certificate": {nil, key, ca.Certificate, now, "no PEM certificate found"},
+		"no key":         {fine, nil, ca.Certificate, now, "no PEM private key found"},
 		"another name": {with(func(r *Request) { r.CommonName = "cp1" }), key, ca.Certificate, now,
-			"it is for cp1, not for kube-apiserver"},
+			"it was issued for cp1 instead of kube-apiserver"},
 		"a missing name": {with(func(r *Request) { r.DNSNames = []string{"kubernetes", "cp1"} }), key, ca.Certificate,
 			now,
-			"it lacks api.prod.internal"},
+			"it lacks the name api.prod.internal"},
 		"names and addresses": {with(func(r *Request) {
 			r.DNSNames = []string{"kubernetes", "cp1", "old.internal"}
 			r.Addresses = r.Addresses[:1]
-		}), key, ca.Certificate, now, "it lacks api.prod.internal, fd00::1, and it also says old.internal"},
+		}), key, ca.Certificate, now, "it lacks the name api.prod.internal, fd00::1, and it has the extra name old.internal"},
 		"group, usages": {with(func(r *Request) { r.Organizations, r.Client, r.Server = []string{"g"}, true, false }),
 			key, ca.Certificate, now,
-			"it is also in the group g, and it is not for servers, and it is also for clients"},
-		"a CA": {ca.Certificate, ca.Key, ca.Certificate, now, "it is for kubernetes, not for kube-apiserver"},
+			"it has the extra group g, and it is not valid for servers, and it is also valid for clients"},
+		"a CA": {ca.Certificate, ca.Key, ca.Certificate, now, "it was issued for kubernetes instead of kube-apiserver"},
 	} {
 		if got := Problem(c.certificate, c.key, c.caPEM, wanted, c.at); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
@@ -319,7 +319,7 @@ func TestProblem(t *testing.T) {
 		t.Errorf("a different algorithm causes a renewal: %s", got)
 	}
 	if got := Problem(ca.Certificate, ca.Key, ca.Certificate, Request{CommonName: "kubernetes"},
-		now); got != "it is that of a CA" {
+		now); got != "it is a CA certificate" {
 		t.Errorf("a CA certificate used as a leaf: %q", got)
 	}
 	if got := Invalid(fine, key, ca.Certificate, wanted.CommonName, now.Add(year*9/10)); got != "" {

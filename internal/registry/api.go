@@ -25,8 +25,8 @@ const (
 
 // route matches an API path. It captures the repository and one of: a manifest reference, a blob digest, an upload or
 // the tag list.
-var route = regexp.MustCompile(`^/v2/(` + partPattern + `(?:/` + partPattern + `)*)/(?:manifests/(\w[\w.-]*|` + digestPattern +
-	`)|blobs/(` + digestPattern + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
+var route = regexp.MustCompile(`^/v2/(` + partPattern + `(?:/` + partPattern + `)*)/(?:manifests/(\w[\w.-]*|` +
+	digestPattern + `)|blobs/(` + digestPattern + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
 
 // serveClient serves the OCI distribution API to clients.
 func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http.Request) error {

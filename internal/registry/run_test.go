@@ -194,7 +194,7 @@ func TestHostThatIsBehindAnswersRightly(t *testing.T) {
 	check(errors.Join(os.RemoveAll(uploads), os.WriteFile(uploads, nil, 0o600))) // makes every upload to b fail
 	start(b)
 	b.checkImages(images)
-	b.waitFor(ReplicatedPath, "503 behind a by 8 tags and manifests, and copying fails")
+	b.waitFor(ReplicatedPath, "503 behind a by 8 tags and manifests, and copying is failing")
 	check(os.Remove(uploads))
 	b.waitFor(ReplicatedPath, "200")
 	a.stop()

@@ -275,7 +275,8 @@ func TestSignerRefuses(t *testing.T) {
 		check(t, err)
 		csr, err := pki.NewUserRequest([]byte(key), "another name", nil)
 		check(t, err)
-		got, err := requestCertificate(t.Context(), config, nil, h.Signers[1], signRequest{member(c.file, "").ID(), csr})
+		got, err := requestCertificate(t.Context(), config, nil, h.Signers[1],
+			signRequest{member(c.file, "").ID(), csr})
 		if (err != nil) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		} else if why := pki.Problem(got, []byte(key), ours.Certificate, e1, time.Now()); err == nil && why != "" {

@@ -45,7 +45,9 @@ func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 
 // renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
 // next run.
-func renewUnlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (restarted bool, err error) {
+func renewUnlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (
+	restarted bool, err error,
+) {
 	release, busy, err := machine.TryLock(agent.Holder{Run: "renewal", Who: "a timer", From: host,
 		Since: env.Kernel.Now(), Doing: "renew certificates"})
 	if err != nil {

@@ -194,7 +194,8 @@ func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 		strings.Join(why, ", "))
 }
 
-func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, address string, q signRequest) ([]byte, error) {
+func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, address string,
+	q signRequest) ([]byte, error) {
 	deadline := time.Now().Add(exchangeTime)
 	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline, LocalAddr: from}}
 	conn, err := dialer.DialContext(ctx, "tcp", address)

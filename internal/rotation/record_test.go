@@ -39,8 +39,8 @@ func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for content, says := range map[string]string{
-		"": "damaged", "{}": "damaged", recorded[:len(recorded)-9]: "damaged", `{"format": 2}`: "later release",
-		strings.Replace(recorded, "issued", "lost", 1): "damaged",
+		"": "corrupt", "{}": "corrupt", recorded[:len(recorded)-9]: "corrupt", `{"format": 2}`: "later release",
+		strings.Replace(recorded, "issued", "lost", 1): "corrupt",
 	} {
 		if _, err := Parse([]byte(content)); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.20q: %v", content, err)

@@ -133,7 +133,8 @@ func (o operator) storeForgery(t *testing.T, machine, original, keyFile string) 
 	if err := store.Put(t.Context(), i, f); err != nil {
 		t.Fatal(err)
 	}
-	if all := o.listBackups(t); len(all) < 2 || all[len(all)-1].Name != i.Name || all[len(all)-1].Verdict != backup.Invalid {
+	if all := o.listBackups(t); len(all) < 2 || all[len(all)-1].Name != i.Name ||
+		all[len(all)-1].Verdict != backup.Invalid {
 		t.Fatalf("the forged backup is not listed last, as invalid: %+v", all)
 	}
 }

@@ -434,7 +434,7 @@ func TestCheckRequirements(t *testing.T) {
 	if err == nil {
 		t.Fatal("no missing requirement was reported")
 	}
-	for _, want := range []string{"the program no-such-compiler, for thing", "the static library no-such-library",
+	for _, want := range []string{"the program no-such-compiler, needed for thing", "the static library no-such-library",
 		"apt-get install --no-install-recommends thing-dev tool-dev"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not contain %q", err, want)

@@ -112,11 +112,11 @@ func TestInvalidData(t *testing.T) {
 			"40 hexadecimal digits"},
 		{"no component", release, "", "", "does not exist"},
 		{"path outside", release, strings.Replace(component, "usr/bin/thing", "../thing", 1), "",
-			"below the root directory"},
+			"relative to the root directory"},
 		{"two kinds", release, strings.Replace(component, "path:", "c: x.c, path:", 1), "",
 			"one of package, commands and c"},
 		{"image with unknown program", release, component + "images:\n- {name: a/b, tag: x, programs: [other]}\n", "",
-			"there is no program other"},
+			"unknown program other"},
 		{"other version pinned", release, component, "module m\nrequire example.com/thing v1.0.1\n",
 			"requires example.com/thing v1.0.0"},
 		{"no pin", release, component, "", "requires example.com/thing v1.0.0"},
@@ -164,9 +164,9 @@ func TestChoose(t *testing.T) {
 		{"v1.37.10", "linux/amd64", "v1.37.10", ""},
 		{"v1.37.1", "linux/amd64", "v1.37.1", ""},
 		{"v1.36.4", "linux/amd64", "v1.36.4", ""},
-		{"v1.37", "linux/amd64", "", "v1.37 is not declared"},
-		{"v1.35.0", "linux/amd64", "", "there are v1.37.10, v1.37.9, v1.37.1, v1.36.11, v1.36.4, v1.9.12"},
-		{"", "linux/s390x", "", "but for linux/amd64"},
+		{"v1.37", "linux/amd64", "", "v1.37 is not supported"},
+		{"v1.35.0", "linux/amd64", "", "versions: v1.37.10, v1.37.9, v1.37.1, v1.36.11, v1.36.4, v1.9.12"},
+		{"", "linux/s390x", "", "supported platforms: linux/amd64"},
 	} {
 		r, err := choose(releases, c.version, c.platform)
 		if c.says == "" && (err != nil || r.Kubernetes != c.want) || c.says != "" &&
@@ -191,7 +191,7 @@ func TestExplain(t *testing.T) {
 	for said, remedy := range map[string]string{
 		`go: example.com/x@v1.0.0: reading https://proxy.example/x: 404 Not Found`:                              "module proxy",
 		`go: example.com/x@v1.0.0: Get "https://proxy.example/x": dial tcp: lookup proxy.example: no such host`: "export",
-		`verifying example.com/x@v1.0.0: checksum mismatch`:                                                     "Don't go on",
+		`verifying example.com/x@v1.0.0: checksum mismatch`:                                                     "Do not continue",
 		`# runtime/cgo` + "\n" +
 			`cgo: C compiler "gcc" not found: exec: "gcc": executable file not found in $PATH`: "apt-get install",
 		`seccomp.go:20:11: fatal error: seccomp.h: No such file or directory`:                          "libseccomp-dev",

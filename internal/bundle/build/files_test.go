@@ -29,9 +29,9 @@ func TestFiles(t *testing.T) {
 	for says, f := range map[string]File{
 		`root/conf does not contain "x"`: {Path: "a", Upstream: "root/conf", Edits: []Edit{{"x", "y"}}},
 		"does not exist":                 {Path: "a", Upstream: "moved"},
-		"below the root directory":       {Path: "../a"},
+		"relative to the root":           {Path: "../a"},
 		"only one of":                    {Path: "a", Link: "b", Content: "c"},
-		"edits need upstream":            {Path: "a", Edits: []Edit{{"x", "y"}}},
+		`"edits" requires "upstream"`:    {Path: "a", Edits: []Edit{{"x", "y"}}},
 	} {
 		err := f.check()
 		if err == nil {

@@ -69,7 +69,7 @@ func TestChooseOptional(t *testing.T) {
 		{without: "a"},
 		{held: "a x", without: "x", want: "a"},
 		{held: "x", says: `--without "x"`},
-		{with: "x", says: `unknown optional component "x": Kubernetes v1.2.3 has a, b`},
+		{with: "x", says: `unknown optional component "x": Kubernetes v1.2.3 offers a, b`},
 		{without: "x", says: "unknown optional component"},
 		{with: "a", without: "a", says: "both --with and --without"},
 	} {

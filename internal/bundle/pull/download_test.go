@@ -83,7 +83,7 @@ func TestInterruptedAtAnyByte(t *testing.T) {
 func TestChangedAtAnyByte(t *testing.T) {
 	for n := range len(sample) + 1 {
 		wrong, store := sample[:n]+"!", newStore(t)
-		downloadSample(t, store, "refused", cut(wrong), withRanges)
+		downloadSample(t, store, "verification failed", cut(wrong), withRanges)
 		downloadSample(t, store, "", withRanges)
 		store = newStore(t)
 		downloadSample(t, store, "503", cut(wrong), status(503))
@@ -114,8 +114,10 @@ func TestStall(t *testing.T) {
 func TestBadAnswers(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(withRanges))
 	defer plain.Close()
-	downloadSample(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", http.StatusFound).ServeHTTP)
-	downloadSample(t, newStore(t), "loop", http.RedirectHandler("/?secret", http.StatusFound).ServeHTTP)
+	downloadSample(t, newStore(t), "HTTPS to HTTP",
+		http.RedirectHandler(plain.URL+"?secret", http.StatusFound).ServeHTTP)
+	downloadSample(t, newStore(t), "too many redirects",
+		http.RedirectHandler("/?secret", http.StatusFound).ServeHTTP)
 	downloadSample(t, newStore(t), "anonymous", status(401), withRanges)
-	downloadSample(t, newStore(t), "--mirror that has it", status(404), withRanges)
+	downloadSample(t, newStore(t), "--mirror that has the file", status(404), withRanges)
 }

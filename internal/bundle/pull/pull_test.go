@@ -232,8 +232,8 @@ func TestRefusals(t *testing.T) {
 		"no referrers":       {changing(`flannel/manifests/sha256-`, missing), noSignature},
 		"no OpenPGP":         {changing(`\.asc`, missing), noSignature},
 		"other kubelet":      {replaced(`/kubelet`, "x", nil), "does not match"},
-		"other runc":         {replaced(`/runc\.`, "x", nil), "keyring does not verify"},
-		"other containerd":   {replaced(`containerd-static`, "x", nil), "of other content"},
+		"other runc":         {replaced(`/runc\.`, "x", nil), "not verify against the keyring"},
+		"other containerd":   {replaced(`containerd-static`, "x", nil), "for different content"},
 		"other CA":           {replaced(`/kubelet`, "x", &stranger), "--trusted-root"},
 		"older kubelet":      {replaced(`/kubelet`, "#!/bin/sh\necho Kubernetes v1.30.0", &u.Sigstore), "v1.30.0"},
 	} {
@@ -259,14 +259,14 @@ func TestRefusals(t *testing.T) {
 func TestOptions(t *testing.T) {
 	_, good := serve(t, releases(t)[0])
 	for want, change := range map[string]func(*Options){
-		"with --ca-file":               func(o *Options) { o.CAFile = "" },
-		"--trusted-root names another": func(o *Options) { o.TrustedRoot = "" },
-		"--keyring names another":      func(o *Options) { o.Keyring = "" },
-		"certificates in PEM":          func(o *Options) { o.CAFile = o.TrustedRoot },
-		"has no keys":                  func(o *Options) { o.Keyring = o.CAFile },
-		"is invalid":                   func(o *Options) { o.TrustedRoot = o.CAFile },
-		"--stall-timeout":              func(o *Options) { o.Stall = 0 },
-		"does not hold":                func(o *Options) { o.PackagesFrom = "v1.2.3" },
+		"with --ca-file":              func(o *Options) { o.CAFile = "" },
+		"another with --trusted-root": func(o *Options) { o.TrustedRoot = "" },
+		"another with --keyring":      func(o *Options) { o.Keyring = "" },
+		"expected PEM certificates":   func(o *Options) { o.CAFile = o.TrustedRoot },
+		"no keys found":               func(o *Options) { o.Keyring = o.CAFile },
+		"is invalid":                  func(o *Options) { o.TrustedRoot = o.CAFile },
+		"--stall-timeout":             func(o *Options) { o.Stall = 0 },
+		"does not contain":            func(o *Options) { o.PackagesFrom = "v1.2.3" },
 	} {
 		o := good
 		change(&o)
@@ -311,7 +311,7 @@ func TestWrongSize(t *testing.T) {
 		}
 		return bytes.ReplaceAll(content, sum(right), sum(wrong))
 	})
-	runPull(t, newStore(t), o, "a wrong size")
+	runPull(t, newStore(t), o, "the wrong size")
 }
 
 // An optional component without an upstream source is kept if the stored bundle has it, and is an error otherwise.
@@ -330,7 +330,7 @@ func TestOptional(t *testing.T) {
 	checkError(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
 	runPull(t, store, o, "no intact build")
 	edit(t, o.Distro+"/upstream.yaml", `(?m)^other:`, "calico:")
-	runPull(t, store, o, "pull upstream's with --with calico")
+	runPull(t, store, o, "pull the upstream release with --with calico")
 	o.Without = []string{"calico"}
 	if _, kept := runPull(t, store, o, "").Bundle.Image("calico/node"); kept {
 		t.Error("Calico was kept despite --without")

@@ -23,10 +23,12 @@ type trust struct {
 }
 
 func readTrust(o Options) (t trust, err error) {
-	if t.root, err = parseFileOrDefault("--trusted-root", o.TrustedRoot, signature.PublicRoot, signature.ParseRoot); err != nil {
+	if t.root, err = parseFileOrDefault("--trusted-root", o.TrustedRoot, signature.PublicRoot,
+		signature.ParseRoot); err != nil {
 		return t, err
 	}
-	if t.keyring, err = parseFileOrDefault("--keyring", o.Keyring, signature.RuncKeyring, signature.ParseKeyring); err != nil {
+	if t.keyring, err = parseFileOrDefault("--keyring", o.Keyring, signature.RuncKeyring,
+		signature.ParseKeyring); err != nil {
 		return t, err
 	}
 	if o.TrustedRoot != "" {

@@ -1,363 +1,363 @@
-# A cluster file of Kubewright. "kubewright explain" says what else there is,
-# "kubewright validate" what is wrong, "kubewright plan" what would be done.
+# Kubewright cluster file. "kubewright explain" describes all fields,
+# "kubewright validate" checks this file, "kubewright plan" previews changes.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
+# endpoint.name defaults to api.NAME.internal and is fixed at creation.
 name: prod
-# Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
-# sudo will do.
+# SSH logins use the settings in ~/.ssh/config, or the user root. Any user with
+# sudo rights also works.
 #ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
-# Of 3 control planes, 1 may fail.
+# 3 control plane nodes tolerate the loss of 1.
 - {name: cp1, address: 10.0.0.11, roles: [control-plane]}
 - {name: cp2, address: 10.0.0.12, roles: [control-plane]}
 - {name: cp3, address: 10.0.0.13, roles: [control-plane]}
-# Ranges will do: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
+# Ranges work too: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 
-## addons are the components installed into the cluster: CoreDNS, metrics-server, and a DNS cache on request.
+## addons configures the components installed in the cluster: CoreDNS, metrics-server, and an optional DNS cache.
 #addons:
-#  # coreDNS is the cluster DNS. Set it to name upstream servers, or to bring your own Corefile.
+#  # coreDNS is the cluster DNS. Use it to set upstream servers or your own Corefile.
 #  coreDNS:
-#    # corefile takes the place of Kubewright's own: a file, relative to the cluster file.
+#    # corefile is a file that replaces the default Corefile, relative to the cluster file.
 #    corefile: ""
-#    # disabled leaves CoreDNS out, for a cluster DNS that you install; false by default.
+#    # disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 #    disabled: false
-#    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 where there is one node. Raise it for large clusters.
+#    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. Raise it for large clusters.
 #    replicas: 2
-#    # upstream are name servers that are asked for names outside of the cluster, by address; those of the node's /etc/resolv.conf by default.
+#    # upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's /etc/resolv.conf.
 #    upstream: []
 #  # metricsServer serves "kubectl top" and autoscalers.
 #  metricsServer:
-#    # disabled leaves metrics-server out, for a metrics API that you install; false by default.
+#    # disabled omits metrics-server, so that you can install your own metrics API; false by default.
 #    disabled: false
-#    # replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers have metrics while one is down.
+#    # replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers still get metrics while one is down.
 #    replicas: 1
-#  # nodeLocalDNS is a DNS cache on each node; none by default. It keeps DNS queries of Pods out of conntrack.
+#  # nodeLocalDNS is a DNS cache on each node; off by default. It lets Pod DNS queries bypass conntrack.
 #  nodeLocalDNS:
-#    # address that it has on every node, in 169.254.0.0/16 or fd00::/8; 169.254.20.10 by default, or fd69:254:20::10 where Pods have only IPv6.
+#    # address of the cache on every node, in 169.254.0.0/16 or fd00::/8. The default is 169.254.20.10, or fd69:254:20::10 in an IPv6-only cluster.
 #    address: ""
-#    # enabled runs it; false by default. Pods that start from then on ask it first, then the cluster's DNS.
+#    # enabled runs the cache; false by default. Pods started afterwards query the cache first, and fall back to the cluster DNS.
 #    enabled: false
 
-## apiServer sets the port of the API, more names for its certificates, and flags of kube-apiserver.
+## apiServer sets the port, additional certificate names, admission settings and flags of kube-apiserver.
 #apiServer:
-#  # eventRateLimit is how many events a second each API server takes from one namespace, after a burst of ten times as many; 200 by default. It keeps a flood of events from filling etcd.
+#  # eventRateLimit is the number of events per second that each API server accepts from one namespace, with a burst of ten times as many; 200 by default. It prevents a flood of events from filling etcd.
 #  eventRateLimit: 200
-#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. Lists are added to Kubewright's own: enable-admission-plugins, authorization-mode, api-audiences and service-account-issuer. Of several issuers, with commas between, the first signs tokens; those of the cluster's own are always accepted, too.
+#  # extraArgs are kube-apiserver flags, without leading dashes. They override Kubewright's defaults, but flags that other components depend on are rejected. Values for enable-admission-plugins, authorization-mode, api-audiences and service-account-issuer are added to Kubewright's lists. With several comma-separated issuers, new tokens use the first; tokens from the cluster's default issuer are always accepted.
 #  extraArgs: {}
-#  # extraMounts are directories of the host that API servers see, for sockets and for files that others keep up to date. Files that flags name need none.
+#  # extraMounts are host directories to mount in the API server Pod, for sockets or for files that other programs update. Files that flags refer to are mounted automatically.
 #  extraMounts: []
-#  # extraSANs are further DNS names and IP addresses in their certificates: those by which users reach them.
+#  # extraSANs are additional DNS names and IP addresses for the API server certificates. List every address that users connect to.
 #  extraSANs: []
-#  # podSecurity is which Pod Security Standard applies in namespaces whose labels name none.
+#  # podSecurity sets the Pod Security Standards for namespaces without Pod Security labels.
 #  podSecurity:
-#    # enforce is the standard below which new Pods are rejected: privileged (default), which allows everything; baseline, which keeps Pods from taking over their node; or restricted. Pods that run stay.
+#    # enforce is the standard that new Pods must meet: privileged (default) allows everything, baseline prevents Pods from taking over their node, and restricted is the strictest. Running Pods are not affected.
 #    enforce: "privileged"
-#    # exemptNamespaces are never checked, whatever their labels say. kube-system and kube-flannel always are exempt.
+#    # exemptNamespaces are never checked, regardless of their labels. kube-system and kube-flannel are always exempt.
 #    exemptNamespaces: []
-#    # warn is the standard below which clients get a warning and the audit log an annotation; by default baseline, or restricted where that is enforced.
+#    # warn is the standard whose violations produce a client warning and an audit annotation. The default is baseline, or restricted if enforce is restricted.
 #    warn: "baseline"
-#  # port that API servers and the endpoint have; 6443 by default. It cannot be changed later.
+#  # port of the API servers and the endpoint; 6443 by default. It cannot be changed later.
 #  port: 6443
 
-## audit sets policy and retention of the audit log, which is on unless you disable it.
+## audit sets the policy and retention of the audit log, which is enabled by default.
 #audit:
-#  # disabled turns it off; false by default.
+#  # disabled turns off the audit log; false by default.
 #  disabled: false
-#  # maxAge is for how many days files are kept, 1 to 3650; 30 by default.
+#  # maxAge is the number of days to keep log files, 1 to 3650; 30 by default.
 #  maxAge: 30
-#  # maxBackup is how many old files are kept, 1 to 1000; 10 by default.
+#  # maxBackup is the number of rotated log files to keep, 1 to 1000; 10 by default.
 #  maxBackup: 10
-#  # maxSize of a file in megabytes, 1 to 10000; 100 by default.
+#  # maxSize is the maximum size of a log file in megabytes, 1 to 10000; 100 by default.
 #  maxSize: 100
-#  # policy is a file that says what is recorded (audit.k8s.io/v1 Policy), relative to the cluster file; by default who did what, without contents.
+#  # policy is an audit policy file (audit.k8s.io/v1 Policy), relative to the cluster file. The default policy logs request metadata, without request or response bodies.
 #  policy: ""
 
-## backup sets schedule, retention and S3 copies of the backups of etcd and the keys. Set recipients and s3 to survive the loss of all control planes.
+## backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys. Set recipients and s3 to survive the loss of all control plane nodes.
 #backup:
-#  # directory of control planes for their backups, and for nothing else; /var/lib/kubewright/backups by default. Resetting a control plane deletes this directory; another directory is kept.
+#  # directory is a dedicated directory for backups on control plane nodes; /var/lib/kubewright/backups by default. Resetting a node deletes the default directory, but not a custom one.
 #  directory: "/var/lib/kubewright/backups"
-#  # disabled stops taking backups, and deletes none; false by default.
+#  # disabled stops new backups, and keeps existing ones; false by default.
 #  disabled: false
-#  # recipients are public keys of age, such as age1…, whose owners can open backups. Without one, no backup can be opened once all control planes are lost.
+#  # recipients are age public keys (age1…) whose secret keys can decrypt backups. Without a recipient, no backup can be decrypted after all control plane nodes are lost.
 #  recipients: []
-#  # retention keeps the newest backup of each of the last hours, days and weeks that have any.
+#  # retention sets how many hourly, daily and weekly backups are kept.
 #  retention:
-#    # daily is how many daily backups are kept.
+#    # daily is the number of daily backups to keep.
 #    daily:
-#    # hourly is how many hourly backups are kept; 48 by default, if none of the three is given.
+#    # hourly is the number of hourly backups to keep; 48 by default, unless daily or weekly is set.
 #    hourly: 48
-#    # weekly is how many weekly backups are kept.
+#    # weekly is the number of weekly backups to keep.
 #    weekly:
-#  # s3 are buckets that get copies, so that backups outlive the control planes.
+#  # s3 lists buckets that receive a copy of each backup, so that backups survive the loss of the control plane nodes.
 #  s3: []
-#  # schedule is when a backup is taken, as cron has it, by the time zone of hosts: "30 */6 * * *"; "0 * * * *", every hour, by default.
+#  # schedule is the backup schedule in cron syntax, in the hosts' time zone, such as "30 */6 * * *". The default is "0 * * * *" (hourly).
 #  schedule: "0 * * * *"
 
-## certificates sets key algorithm and lifetimes, and your own CAs. Its generations drive rotations.
+## certificates sets the key algorithm, certificate lifetimes and your own CAs. Increase a generation to rotate a key.
 #certificates:
-#  # algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Take RSA only if a client or a policy requires it.
+#  # algorithm for keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Use RSA only if a client or a policy requires it.
 #  algorithm: "ECDSA-P256"
-#  # authorities are the CAs: their generations, and those that you bring.
+#  # authorities sets the generation of each CA, and any CAs that you supply.
 #  authorities:
-#    # etcd signs for etcd members and their clients.
+#    # etcd is the CA for etcd members and their clients.
 #    etcd:
-#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      # certificate is a file with your own CA certificate for this generation, relative to the cluster file. An intermediate CA can be followed by its chain. By default, Kubewright generates a CA.
 #      certificate: ""
-#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      # distrust blocks all generations up to this number immediately, without waiting for clients to stop using them; none by default.
 #      distrust:
-#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      # forget stops serving cross-certificates for all generations up to this number, so clients that trust only those CAs can no longer verify API servers; none by default.
 #      forget:
-#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      # generation is the version of the CA's key; 1 by default. Increase it and apply to rotate the CA.
 #      generation:
-#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      # key is the file with the private key for certificate; none by default. You can remove it once the cluster has the CA.
 #      key: ""
-#    # frontProxy signs what API servers show to aggregated API servers.
+#    # frontProxy is the CA for the client certificates that API servers present to aggregated API servers.
 #    frontProxy:
-#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      # certificate is a file with your own CA certificate for this generation, relative to the cluster file. An intermediate CA can be followed by its chain. By default, Kubewright generates a CA.
 #      certificate: ""
-#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      # distrust blocks all generations up to this number immediately, without waiting for clients to stop using them; none by default.
 #      distrust:
-#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      # forget stops serving cross-certificates for all generations up to this number, so clients that trust only those CAs can no longer verify API servers; none by default.
 #      forget:
-#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      # generation is the version of the CA's key; 1 by default. Increase it and apply to rotate the CA.
 #      generation:
-#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      # key is the file with the private key for certificate; none by default. You can remove it once the cluster has the CA.
 #      key: ""
-#    # kubelet signs what API servers show to kubelets, which then accept no other client certificates. It exists once it has a generation or a certificate; by default the Kubernetes CA does its work.
+#    # kubelet is an optional CA for the client certificates that API servers present to kubelets. Kubelets then accept no other client certificates. Set generation or certificate to enable it; by default, the Kubernetes CA is used.
 #    kubelet:
-#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      # certificate is a file with your own CA certificate for this generation, relative to the cluster file. An intermediate CA can be followed by its chain. By default, Kubewright generates a CA.
 #      certificate: ""
-#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      # distrust blocks all generations up to this number immediately, without waiting for clients to stop using them; none by default.
 #      distrust:
-#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      # forget stops serving cross-certificates for all generations up to this number, so clients that trust only those CAs can no longer verify API servers; none by default.
 #      forget:
-#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      # generation is the version of the CA's key; 1 by default. Increase it and apply to rotate the CA.
 #      generation:
-#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      # key is the file with the private key for certificate; none by default. You can remove it once the cluster has the CA.
 #      key: ""
-#    # kubernetes signs for API servers, kubelets and users.
+#    # kubernetes is the CA for API servers, kubelets and users.
 #    kubernetes:
-#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      # certificate is a file with your own CA certificate for this generation, relative to the cluster file. An intermediate CA can be followed by its chain. By default, Kubewright generates a CA.
 #      certificate: ""
-#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      # distrust blocks all generations up to this number immediately, without waiting for clients to stop using them; none by default.
 #      distrust:
-#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      # forget stops serving cross-certificates for all generations up to this number, so clients that trust only those CAs can no longer verify API servers; none by default.
 #      forget:
-#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      # generation is the version of the CA's key; 1 by default. Increase it and apply to rotate the CA.
 #      generation:
-#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      # key is the file with the private key for certificate; none by default. You can remove it once the cluster has the CA.
 #      key: ""
-#  # authorityValidity is that of CAs, such as 87600h (default), ten years.
+#  # authorityValidity is the lifetime of CAs, such as 87600h (default), which is ten years.
 #  authorityValidity: "87600h"
-#  # serviceAccounts is the key that signs tokens of service accounts.
+#  # serviceAccounts sets the generation of the key that signs service account tokens.
 #  serviceAccounts:
-#    # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#    # distrust blocks all generations up to this number immediately, without waiting for clients to stop using them; none by default.
 #    distrust:
-#    # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#    # generation is the version of the key; 1 by default. Increase it and apply to rotate the key.
 #    generation:
-#  # validity of certificates, such as 8760h (default), one year.
+#  # validity is the lifetime of certificates, such as 8760h (default), which is one year.
 #  validity: "8760h"
 
 ## cloudProvider is external for clusters with an external cloud controller manager; none by default.
 #cloudProvider: ""
 
-## controlPlane decides whether control plane hosts are nodes. Choose before the first apply.
+## controlPlane sets whether control plane hosts register as Kubernetes nodes. Decide before the first apply.
 #controlPlane:
-#  # standalone says that control plane hosts have no Node objects: their standalone kubelets run etcd and the control plane; false by default. API servers then reach no Pods and Services but Pods with hostNetwork, which webhooks and aggregated APIs need. It can be turned off later, but not on.
+#  # standalone runs etcd and the control plane under standalone kubelets, so control plane hosts have no Node objects; false by default. API servers can then reach only Pods with hostNetwork, so webhooks and aggregated APIs must use it. It can be turned off later, but not on.
 #  standalone: false
 
-## controllerManager sets flags of kube-controller-manager, such as node-monitor-grace-period.
+## controllerManager sets flags of kube-controller-manager, such as node-monitor-grace-period. Values for the controllers flag are added to Kubewright's list.
 #controllerManager:
-#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
+#  # extraArgs are flags for this component, without leading dashes. They override Kubewright's defaults, but flags that other components depend on are rejected.
 #  extraArgs: {}
-#  # extraMounts are directories of the host that it sees, for sockets and for files that others keep up to date. Files that flags name need none.
+#  # extraMounts are host directories to mount in the component's Pod, for sockets or for files that other programs update. Files that flags refer to are mounted automatically.
 #  extraMounts: []
 
-## encryption is encryption at rest in etcd. Secrets are encrypted unless you say otherwise.
+## encryption configures encryption at rest in etcd. Secrets are encrypted by default.
 #encryption:
-#  # generation counts the keys; 1 by default. A higher one has apply rotate the key.
+#  # generation is the version of the encryption key; 1 by default. Increase it and apply to rotate the key.
 #  generation:
-#  # provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can change to any but aesgcm.
+#  # provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can switch to any provider except aesgcm.
 #  provider: "secretbox"
-#  # resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all; [secrets] by default. When they change, apply rewrites their objects.
+#  # resources to encrypt, such as secrets or configmaps, "*.apps" for a whole group, or "*.*" for everything; [secrets] by default. When the list changes, apply rewrites the affected objects.
 #  resources: ["secrets"]
 
-## endpoint is how workers and users reach the API. Set it if users need one address that survives the loss of a control plane.
+## endpoint configures how workers and users reach the API. Set it if users need one address that survives the loss of a control plane node.
 #endpoint:
-#  # address of an external load balancer, an IP address or a DNS name; with keepalived the virtual IP, in the network of the VRRP hosts. Kubeconfigs of users have it, and those of workers too unless local is true. It is in certificates, and can be changed later.
+#  # address is the IP address or DNS name of the external load balancer. With keepalived, it is the virtual IP, in the subnet of the VRRP hosts. Users connect to it, and so do workers unless local is true. It is added to the certificates and can be changed later.
 #  address: ""
 #  # keepalived tunes the virtual IP. Set routerID if other VRRP routers share its network.
 #  keepalived:
-#    # balancerPort is the one that load balancers have on control planes, where API servers have theirs; 16443 by default. What comes to the address at the API's port is led there.
+#    # balancerPort is the load balancer's port on control plane nodes, where the API port is already in use; 16443 by default. Traffic to the VIP on the API port is redirected to it.
 #    balancerPort:
-#    # interval of VRRP advertisements, 100ms to 990ms; 300ms by default. Another host takes over after four of them at most.
+#    # interval between VRRP advertisements, 100ms to 990ms; 300ms by default. Failover takes at most four intervals.
 #    interval: ""
-#    # preempt says whether a host with a higher priority takes the address away from another when it comes back, for which connections break; false by default.
+#    # preempt lets a recovered host with a higher priority take the VIP back, which breaks open connections; false by default.
 #    preempt: false
-#    # priorities of hosts by name, 1 to 254: of the healthy ones, the one with the highest takes a VIP that no host has. By default 100 for the first one in the file, and one less for each after it.
+#    # priorities maps host names to VRRP priorities, 1 to 254. When no host holds the VIP, the healthy host with the highest priority takes it. The default is 100 for the first host in the file, and one less for each following host.
 #    priorities: {}
-#    # role of the VRRP hosts, which also run the load balancers: loadbalancer or control-plane; loadbalancer by default if some host has that role, control-plane otherwise.
+#    # role selects the VRRP hosts, which also run the load balancers: loadbalancer or control-plane. The default is loadbalancer if any host has that role, and control-plane otherwise.
 #    role: ""
-#    # routerID is the virtual router ID (VRID) in its network, 1 to 255; its last byte by default.
+#    # routerID is the virtual router ID (VRID), 1 to 255, which must be unique in the subnet. The default is the last byte of the virtual IP.
 #    routerID:
 #    # statistics turns on HAProxy's statistics page, over plain HTTP; none by default.
 #    statistics:
-#      # credentials to log in to the page with. Without them there is no page.
+#      # credentials for the page. Without them, the page is disabled.
 #      credentials:
-#        # passwordCommand prints the password: a program and its arguments.
+#        # passwordCommand is a program and its arguments. It runs on the workstation and prints the password.
 #        passwordCommand: []
 #        # passwordEnv is the environment variable that holds the password when Kubewright runs.
 #        passwordEnv: ""
-#        # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#        # passwordFile is a file that contains the password, relative to the cluster file. Set exactly one of passwordFile, passwordEnv and passwordCommand.
 #        passwordFile: ""
 #        # username to log in as.
 #        username: ""
-#      # port of the page, at the address of each load balancer's host; 9000 by default.
+#      # port of the page on each load balancer host; 9000 by default.
 #      port:
-#  # kind is local (default): each worker has its own load balancer on loopback. Or external: your load balancer is in front of all API servers, and "kubewright endpoint config" prints a configuration for it. Or keepalived: several hosts with load balancers share a virtual IP (VIP). Each control plane uses its own API server, whatever the kind.
+#  # kind is local (default), external or keepalived. With local, each worker runs its own load balancer on loopback. With external, you run a load balancer in front of the API servers; "kubewright endpoint config" prints its configuration. With keepalived, several hosts run load balancers and share a virtual IP (VIP). Control plane nodes always use their own API server.
 #  kind: "local"
-#  # local gives each worker its own load balancer besides: then only users connect to the address. Without effect for the kind local, which is that already; false by default.
+#  # local also runs a load balancer on each worker, so that only users connect to address; false by default. It has no effect if kind is local.
 #  local: false
-#  # name that hosts know the API by, a DNS name that they resolve in /etc/hosts; api.NAME.internal by default, NAME being the cluster's, or the address if that is a DNS name that nodes use. It is in certificates and cannot be changed later.
+#  # name is the DNS name that hosts use for the API, resolved through /etc/hosts. The default is api.NAME.internal, where NAME is the cluster name. If nodes connect to an external load balancer by DNS name, the default is address. The name is in certificates and cannot be changed later.
 #  name: "api.prod.internal"
-#  # port of an external load balancer; that of API servers by default. With another one local has to be true: nodes use one name and one port for the API.
+#  # port of the external load balancer. The default is apiServer.port. Any other port requires local to be true, because all nodes use the same name and port for the API.
 #  port:
 
 ## etcd sets etcd's directory, quota and ports, a second etcd for events, or an external etcd.
 #etcd:
-#  # clientPort is the one that API servers reach members at; 2379 by default. It cannot be changed later.
+#  # clientPort is the port for connections from API servers; 2379 by default. It cannot be changed later.
 #  clientPort: 2379
 #  # compactionMode is periodic (default), which keeps old revisions for a time, or revision, which keeps a number of them.
 #  compactionMode: "periodic"
-#  # compactionRetention is for how long old revisions are kept, such as 5m or 8h, or how many are with compactionMode revision; 8h by default. The API server compacts every 5 minutes besides.
+#  # compactionRetention is how long old revisions are kept, such as 5m or 8h; 8h by default. If compactionMode is revision, it is the number of revisions to keep. The API server also compacts every 5 minutes.
 #  compactionRetention: "8h"
-#  # dataDir is the directory of the data; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be changed later.
+#  # dataDir is etcd's data directory; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be changed later.
 #  dataDir: "/var/lib/etcd"
-#  # events is a second etcd cluster, only for events, which are most of what large clusters write; none by default. The other options of etcd apply to it, too.
+#  # events runs a separate etcd cluster for Kubernetes events, which make up most writes in large clusters; none by default. The other etcd options also apply to it.
 #  events:
-#    # clientPort is the one that API servers reach its members at; 2382 by default. It cannot be changed later.
+#    # clientPort is the port for connections from API servers; 2382 by default. It cannot be changed later.
 #    clientPort:
-#    # dataDir is the directory of its data; /var/lib/etcd-events by default. It cannot be changed later.
+#    # dataDir is the data directory of the events cluster; /var/lib/etcd-events by default. It cannot be changed later.
 #    dataDir: ""
-#    # hosts that run its members, by name or as ranges such as cp[1-3]: 1, 3, 5 or 7 of those with the role control-plane or etcd. They may run members of the other cluster, too. Those that have only the role etcd run only events, if others that have it are not named here.
+#    # hosts lists the hosts that run the events cluster, by name or as ranges such as cp[1-3]. List 1, 3, 5 or 7 hosts with the control-plane or etcd role. They can also run the main etcd. Dedicated etcd hosts listed here run only the events cluster, unless no other host has the etcd role.
 #    hosts: []
-#    # peerPort is the one that its members reach each other at; 2383 by default. It cannot be changed later.
+#    # peerPort is the port for connections between members; 2383 by default. It cannot be changed later.
 #    peerPort:
-#  # external is an external etcd, which API servers use and Kubewright does not manage; by default hosts of this file run the members. It is fixed at creation: it can be neither added nor removed later.
+#  # external uses an etcd cluster that Kubewright does not manage. By default, hosts in this file run etcd. It cannot be added or removed later.
 #  external:
-#    # ca is the file with the certificates of the CA of its servers, in PEM form; relative to the directory of the cluster file, like the others.
+#    # ca is a PEM file with the CA certificates for the etcd servers, relative to the cluster file.
 #    ca: ""
-#    # certificate is the file with the certificate that API servers show to it, in PEM form.
+#    # certificate is a PEM file with the client certificate that API servers present to etcd, relative to the cluster file.
 #    certificate: ""
-#    # endpoints are where its members answer clients, as control planes reach them: https://etcd1.example.com:2379. They may change later, if they belong to the same etcd cluster.
+#    # endpoints are the members' client URLs, as reachable from the control plane nodes, such as https://etcd1.example.com:2379. They can be changed later if they belong to the same etcd cluster.
 #    endpoints: []
-#    # key is the file with the key of that certificate, in PEM form. It is put on control planes, and nowhere else.
+#    # key is a PEM file with the private key for certificate, relative to the cluster file. It is copied only to control plane nodes.
 #    key: ""
-#    # prefix is what the names of all that the API stores begin with; /registry by default. Another cluster that uses the same etcd has another one. It cannot be changed later.
+#    # prefix is the etcd key prefix for all API objects; /registry by default. Clusters that share an etcd need different prefixes. It cannot be changed later.
 #    prefix: ""
-#  # extraArgs are flags of etcd, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The list feature-gates is added to Kubewright's own.
+#  # extraArgs are etcd flags, without leading dashes. They override Kubewright's defaults, but flags that other components depend on are rejected. Values for feature-gates are added to Kubewright's list.
 #  extraArgs: {}
-#  # peerPort is the one that members reach each other at; 2380 by default. It cannot be changed later.
+#  # peerPort is the port for connections between members; 2380 by default. It cannot be changed later.
 #  peerPort: 2380
-#  # quota is how large the database may become before it refuses writes, 128Mi to 16Gi; 8Gi by default, the largest that etcd recommends.
+#  # quota is the database size at which etcd rejects writes, 128Mi to 16Gi; 8Gi by default. etcd recommends at most 8Gi.
 #  quota: "8Gi"
 
-## files are copied to hosts: systemd drop-ins, or files that flags in extraArgs name.
+## files are copied to the hosts, such as systemd drop-ins or files that extraArgs refer to.
 #files: []
 
-## hostPreparation sets firewall, swap, SELinux, packages and kernel settings of every host. Use it for what your workloads or storage need.
+## hostPreparation configures the firewall, swap, SELinux, packages and kernel settings on every host. Use it for the requirements of your workloads or storage.
 #hostPreparation:
-#  # firewall is what to do where firewalld or ufw runs: open (default) opens the cluster's ports, disable stops it, and with leave you open them yourself.
+#  # firewall sets the action for hosts that run firewalld or ufw: open (default) opens the cluster's ports, disable stops the firewall, and leave changes nothing, so you must open the ports yourself.
 #  firewall: "open"
-#  # hostname sets each host's name to its name in this file; true by default. Turn it off if something else owns host names.
+#  # hostname sets each host's hostname to its name in this file; true by default. Turn it off if something else manages hostnames.
 #  hostname: true
-#  # journalSize is the disk space that the journal may take, such as 1G (default).
+#  # journalSize is the maximum disk space for the systemd journal, such as 1G (default).
 #  journalSize: "1G"
-#  # kernelModules are loaded in addition to those that clusters need.
+#  # kernelModules are loaded in addition to the modules that Kubewright needs.
 #  kernelModules: []
-#  # openFiles is the limit of open files of services, sessions and containers, 1024 to 1073741824; 1048576 by default. They begin with 1024, and may raise it so far.
+#  # openFiles is the hard limit on open files for services, sessions and containers, 1024 to 1073741824; 1048576 by default. The soft limit is 1024.
 #  openFiles: 1048576
-#  # packageManagers names more packages, and the source of all, for hosts with apt, dnf or zypper.
+#  # packageManagers sets additional packages and the package source, separately for apt, dnf and zypper.
 #  packageManagers:
 #    # apt is for Debian and Ubuntu.
 #    apt:
-#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      # key is a file with the repository's ASCII-armored OpenPGP public key. It is required if source is a URL.
 #      key: ""
 #      # packages are installed on these hosts in addition to hostPreparation.packages.
 #      packages: []
-#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      # source is bundle (apt only), host for the repositories already configured on the host, or a repository URL. The default is bundle if the bundle has packages for the host's distribution, and host otherwise.
 #      source: ""
-#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      # suite is the part after the URL in apt's sources.list, such as "bookworm main". Omit it for a flat repository.
 #      suite: ""
 #    # dnf is for RHEL, Rocky, Alma and openEuler.
 #    dnf:
-#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      # key is a file with the repository's ASCII-armored OpenPGP public key. It is required if source is a URL.
 #      key: ""
 #      # packages are installed on these hosts in addition to hostPreparation.packages.
 #      packages: []
-#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      # source is bundle (apt only), host for the repositories already configured on the host, or a repository URL. The default is bundle if the bundle has packages for the host's distribution, and host otherwise.
 #      source: ""
-#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      # suite is the part after the URL in apt's sources.list, such as "bookworm main". Omit it for a flat repository.
 #      suite: ""
 #    # zypper is for SLES and openSUSE.
 #    zypper:
-#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      # key is a file with the repository's ASCII-armored OpenPGP public key. It is required if source is a URL.
 #      key: ""
 #      # packages are installed on these hosts in addition to hostPreparation.packages.
 #      packages: []
-#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      # source is bundle (apt only), host for the repositories already configured on the host, or a repository URL. The default is bundle if the bundle has packages for the host's distribution, and host otherwise.
 #      source: ""
-#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      # suite is the part after the URL in apt's sources.list, such as "bookworm main". Omit it for a flat repository.
 #      suite: ""
-#  # packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host that neither covers only gets a warning.
+#  # packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a host, the packages are not installed there and you get only a warning.
 #  packages: []
-#  # selinux is what to do where it is enforcing: permissive (default), or leave. A cluster under an enforcing policy was not tried.
+#  # selinux sets the action for hosts where SELinux is enforcing: permissive (default), or leave to keep it enforcing. Enforcing mode is untested.
 #  selinux: "permissive"
-#  # swap lets swap stay on; false by default: it is turned off, also after reboots.
+#  # swap allows swap to stay enabled; false by default. Otherwise, swap is disabled, including after reboots.
 #  swap: false
-#  # sysctls are set in addition to those that clusters need, and instead of them where they have the same name. An empty value leaves one as it is. fs.nr_open is openFiles at least.
+#  # sysctls are set in addition to Kubewright's kernel parameters, and override those with the same name. An empty value leaves a parameter unmanaged. fs.nr_open must be at least openFiles.
 #  sysctls: {}
 #  # timeZone of hosts, such as Europe/Berlin; unchanged by default.
 #  timeZone: ""
 
 ## kubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short for {disabled: true}.
 #kubeProxy:
-#  # config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of Kubewright's own, field by field.
+#  # config holds KubeProxyConfiguration fields (kubeproxy.config.k8s.io/v1alpha1), which override Kubewright's defaults field by field.
 #  config: {}
-#  # disabled leaves kube-proxy out, for a network plugin that replaces it; false by default.
+#  # disabled omits kube-proxy, for a network plugin that replaces it; false by default.
 #  disabled: false
-#  # mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless config has nodePortAddresses.
+#  # mode is nftables, iptables or ipvs. If it is unset, a new cluster uses nftables, or iptables if any node's kernel is older than 5.13, and keeps that mode. With nftables, NodePorts are reachable only on a node's internal addresses, unless config sets nodePortAddresses.
 #  mode: ""
 
 ## kubelet sets Pods per node, reserved resources, eviction and other kubelet settings, for all hosts.
 #kubelet:
-#  # clusterDNS are the addresses of the DNS servers that Pods use; the tenth of each Service CIDR by default.
+#  # clusterDNS lists the addresses of the DNS servers that Pods use. The default is the tenth address of each Service CIDR.
 #  clusterDNS: []
-#  # config are fields of KubeletConfiguration (kubelet.config.k8s.io/v1beta1). They take the place of Kubewright's own, field by field: what fields hold fields keep the others of theirs.
+#  # config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults. Nested objects are merged.
 #  config: {}
-#  # enforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. Without it, only Pods are limited.
+#  # enforceNodeAllocatable lists the limits to enforce with cgroups. pods limits Pods to the allocatable resources. kube-reserved limits the kubelet and the container runtime (runtime.slice) to kubeReserved. system-reserved limits all other services (system.slice) to systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. By default, only Pods are limited.
 #  enforceNodeAllocatable: []
-#  # evictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available: 10%}; the kubelet's own by default.
+#  # evictionHard sets the hard eviction thresholds by signal, such as {memory.available: 500Mi, nodefs.available: 10%}. If it is unset, the kubelet's defaults apply.
 #  evictionHard: {}
-#  # kubeReserved is what a node keeps for the kubelet and the container runtime, as in systemReserved; nothing by default.
+#  # kubeReserved reserves resources for the kubelet and the container runtime, in the same format as systemReserved; none by default.
 #  kubeReserved: {}
-#  # maxPods of a node; 110 by default. A node's Pod CIDR must be large enough for them.
+#  # maxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
 #  maxPods: 110
-#  # systemReserved is what a node keeps for the system, by resource: {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; nothing by default.
+#  # systemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; none by default.
 #  systemReserved: {}
 
-## monitoring lets Prometheus read etcd, kube-proxy, the scheduler and the controller manager; off by default.
+## monitoring lets Prometheus scrape etcd, kube-proxy, the scheduler and the controller manager; off by default.
 #monitoring:
-#  # credentials that Prometheus shows (basic authentication, over plain HTTP) at port 10271 of each host. They give access to metrics and nothing else. Without them, nothing listens there.
+#  # credentials that Prometheus uses on port 10271 of each host (basic authentication over plain HTTP). They give access only to metrics. Without them, the port is closed.
 #  credentials:
-#    # passwordCommand prints the password: a program and its arguments.
+#    # passwordCommand is a program and its arguments. It runs on the workstation and prints the password.
 #    passwordCommand: []
 #    # passwordEnv is the environment variable that holds the password when Kubewright runs.
 #    passwordEnv: ""
-#    # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#    # passwordFile is a file that contains the password, relative to the cluster file. Set exactly one of passwordFile, passwordEnv and passwordCommand.
 #    passwordFile: ""
 #    # username to log in as.
 #    username: ""
@@ -366,119 +366,119 @@ hosts:
 #network:
 #  # calico sets Calico's encapsulation, address blocks and version.
 #  calico:
-#    # blockSize is the prefix length of the blocks of IPv4 addresses that nodes take as they need them, 20 to 32; 26 by default. It cannot be changed later.
+#    # blockSize is the prefix length of the IPv4 address blocks that nodes claim on demand, 20 to 32; 26 by default. It cannot be changed later.
 #    blockSize:
-#    # blockSizeIPv6 is the same for IPv6, 116 to 128; 122 by default.
+#    # blockSizeIPv6 is the prefix length of the IPv6 address blocks, 116 to 128; 122 by default.
 #    blockSizeIPv6:
-#    # encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. Cross-subnet encapsulates only what passes a router. With IPIP and none, nodes exchange routes by BGP.
+#    # encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. The cross-subnet modes encapsulate only traffic between subnets. With ipip, ipip-cross-subnet and none, nodes exchange routes over BGP.
 #    encapsulation: ""
-#    # manifest is calico-typha.yaml of another release of Calico, relative to the cluster file. Its CRDs, ClusterRoles and images replace those that come with Kubewright; nodes pull the images. None by default.
+#    # manifest is the calico-typha.yaml of another Calico release, relative to the cluster file. Its CRDs, ClusterRoles and images replace the built-in ones, and nodes pull the images from their registries.
 #    manifest: ""
-#    # typha is how many Pods of Typha watch the API for all nodes, 1 to 20. By default there are none below 50 nodes, then 3, and one more for each 250 nodes.
+#    # typha is the number of Typha replicas, 1 to 20. Typha watches the API server on behalf of all nodes. The default is none below 50 nodes, and otherwise 3 plus one for every 250 nodes.
 #    typha:
-#  # dnsDomain ends the names of Services; cluster.local by default. It cannot be changed later.
+#  # dnsDomain is the DNS suffix of Service names; cluster.local by default. It cannot be changed later.
 #  dnsDomain: "cluster.local"
-#  # flannel chooses between an overlay and plain routes, where the plugin is flannel.
+#  # flannel chooses between an overlay and plain routes. It applies only if plugin is flannel.
 #  flannel:
-#    # backend is vxlan (default), or host-gw: routes and no overlay, for hosts in one network.
+#    # backend is vxlan (default), or host-gw, which uses routes without an overlay and requires all hosts to be in one subnet.
 #    backend: "vxlan"
-#    # directRouting has VXLAN use routes between hosts in one network; false by default.
+#    # directRouting bypasses VXLAN between hosts in the same subnet; false by default.
 #    directRouting: false
-#    # port of VXLAN; 8472 by default, as Linux has it.
+#    # port is the UDP port for VXLAN; 8472 by default.
 #    port: 8472
-#  # masquerade says whether traffic from Pods out of the cluster has their node's address as its source (SNAT); true by default, and false with routed. False is for networks that have routes to Pods.
+#  # masquerade rewrites the source address of Pod traffic that leaves the cluster to the node's address (SNAT); true by default. With the routed plugin, the default is false. Use false only if your network has routes to Pods.
 #  masquerade: true
-#  # mtu of Pods' interfaces, 576 to 65535, and 1280 at least with IPv6; by default derived from that of the hosts' interfaces.
+#  # mtu of Pod interfaces, 576 to 65535 (at least 1280 with IPv6). By default, it is derived from the MTU of the hosts' interfaces.
 #  mtu:
-#  # nodeMask is the prefix length of each node's IPv4 Pod CIDR (node CIDR mask); 24 by default: enough for 253 Pods.
+#  # nodeMask is the prefix length of each node's IPv4 Pod CIDR (node CIDR mask); 24 by default. A /24 fits 253 Pods.
 #  nodeMask: 24
-#  # nodeMaskIPv6 is the same for IPv6; 64 by default.
+#  # nodeMaskIPv6 is the prefix length of each node's IPv6 Pod CIDR; 64 by default.
 #  nodeMaskIPv6: 64
-#  # plugin is flannel (default); calico; routed: your routers have a route to the Pod CIDR of each node, and there is no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before nodes become ready.
+#  # plugin is flannel (default), calico, routed or none. With routed, there is no overlay, and your routers need a route to each node's Pod CIDR ("kubewright network routes" prints them). With none, nodes become ready only after you install a network plugin. You cannot switch to or from calico later.
 #  plugin: "flannel"
-#  # podRanges are the Pod CIDRs, one for each address family, the first family being the one that Services have by default; 10.244.0.0/16 by default.
+#  # podRanges are the Pod CIDRs, one per IP family; 10.244.0.0/16 by default. The first family is the default for Services. They cannot be changed later.
 #  podRanges: ["10.244.0.0/16"]
-#  # policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
+#  # policy runs Calico alongside flannel or routed to enforce NetworkPolicies; false by default. Changing it evicts all Pods.
 #  policy: false
-#  # routed exempts networks from masquerading, where the plugin is routed.
+#  # routed exempts networks from masquerading. It applies only if plugin is routed.
 #  routed:
-#    # unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks whose routers have routes to Pods, such as 198.51.100.0/24. Pod CIDRs always are.
+#    # unmasqueraded lists destination CIDRs that are exempt from network.masquerade, such as 198.51.100.0/24. These networks need routes to Pods. The Pod CIDRs are always exempt.
 #    unmasqueraded: []
-#  # serviceRanges are the Service CIDRs, of the same families in the same order, at most 2^20 addresses each; 10.96.0.0/16 by default.
+#  # serviceRanges are the Service CIDRs, with the same IP families and order as podRanges, and at most 2^20 addresses each; 10.96.0.0/16 by default. They cannot be changed later.
 #  serviceRanges: ["10.96.0.0/16"]
 
-## registries are mirrors, CAs and logins for image pulls. A public registry needs no entry.
+## registries configures mirrors, CAs and credentials for image pulls. A public registry needs no entry.
 #registries: []
 
-## registry is the cluster's own image registry, on hosts with that role.
+## registry configures the cluster's own image registry, which runs on hosts with the registry role.
 #registry:
-#  # address in image names: a DNS name or IP address that leads to the registry from all nodes; endpoint.address by default. An endpoint of kind local has none, so it is required then.
+#  # address is the DNS name or IP address used in image names. All nodes must be able to reach the registry there. The default is endpoint.address, so this field is required if endpoint.kind is local.
 #  address: ""
-#  # dataDir is the directory of images; /var/lib/kubewright-registry by default. Kubewright never deletes them, not even in a reset.
+#  # dataDir is the directory for images; /var/lib/kubewright-registry by default. Kubewright never deletes the images, even in a reset.
 #  dataDir: ""
-#  # mirrorOf are the registries whose images nodes look for here first; by default those of the bundle's images: docker.io, ghcr.io, kubewright.dev and registry.k8s.io; with Docker, which mirrors no other, docker.io. [] is none.
+#  # mirrorOf lists the registries for which nodes try this registry first. The default covers the bundle's images: docker.io, ghcr.io, kubewright.dev and registry.k8s.io. With Docker, which can mirror only Docker Hub, it is docker.io. Use [] for none.
 #  mirrorOf: []
-#  # port at that address and on each of these hosts; 5000 by default.
+#  # port of the registry, at address and on each registry host; 5000 by default.
 #  port:
-#  # pullCredentials make pulls need a login. They are one more user, who may only pull, and as whom nodes log in. Without them, anybody who reaches the registry may pull.
+#  # pullCredentials require authentication for pulls. They define an additional, read-only user that nodes log in as. Without them, anyone who can reach the registry can pull.
 #  pullCredentials:
-#    # passwordCommand prints the password: a program and its arguments.
+#    # passwordCommand is a program and its arguments. It runs on the workstation and prints the password.
 #    passwordCommand: []
 #    # passwordEnv is the environment variable that holds the password when Kubewright runs.
 #    passwordEnv: ""
-#    # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#    # passwordFile is a file that contains the password, relative to the cluster file. Set exactly one of passwordFile, passwordEnv and passwordCommand.
 #    passwordFile: ""
 #    # username to log in as.
 #    username: ""
-#  # users may push, pull and delete; at least one. "kubewright bundle push" logs in as the first.
+#  # users can push, pull and delete images. At least one is required. "kubewright bundle push" logs in as the first.
 #  users: []
 
 ## runtime chooses the container runtime, its directory, and an HTTP proxy for image pulls.
 #runtime:
-#  # docker chooses between the bundle's Docker and the host's own, where the runtime is docker.
+#  # docker chooses between the bundle's Docker and one that is already installed. It applies only if the runtime is docker.
 #  docker:
-#    # external says that hosts have a Docker of their own, which you install and configure. Kubewright adds only cri-dockerd. False by default: Docker comes from the bundle.
+#    # external uses a Docker that you install and configure on the hosts; Kubewright adds only cri-dockerd. By default, Docker is installed from the bundle.
 #    external: false
-#  # maxConcurrentDownloads of layers of one image; 3 by default. Raise it for a fast link to a distant registry. CRI-O ignores it.
+#  # maxConcurrentDownloads is the number of layers downloaded in parallel for each image; 3 by default. Raise it for a fast link to a distant registry. CRI-O ignores it.
 #  maxConcurrentDownloads: 3
-#  # name is containerd, cri-o or docker; containerd by default. If it is changed later, hosts are drained and change in turn.
+#  # name is containerd, cri-o or docker; containerd by default. If you change it later, the hosts are drained and migrated in a rolling update.
 #  name: "containerd"
-#  # proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
+#  # proxy is an HTTP proxy for image pulls. Pods and kubelets do not use it.
 #  proxy:
-#    # credentials to log in to the proxy with.
+#    # credentials for the proxy.
 #    credentials:
-#      # passwordCommand prints the password: a program and its arguments.
+#      # passwordCommand is a program and its arguments. It runs on the workstation and prints the password.
 #      passwordCommand: []
 #      # passwordEnv is the environment variable that holds the password when Kubewright runs.
 #      passwordEnv: ""
-#      # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#      # passwordFile is a file that contains the password, relative to the cluster file. Set exactly one of passwordFile, passwordEnv and passwordCommand.
 #      passwordFile: ""
 #      # username to log in as.
 #      username: ""
-#    # noProxy are registries and mirrors that are reached directly: domains with their subdomains, IP addresses, either with or without a port, or CIDRs. Kubewright adds loopback, the host itself, the API endpoint, Pod and Service CIDRs, .svc and the cluster's DNS domain. It adds no other hosts, so that a new host restarts nothing.
+#    # noProxy lists registries and mirrors that bypass the proxy: domains (including their subdomains) or IP addresses, with an optional port, or CIDRs. Kubewright adds loopback, the host itself, the API endpoint, the Pod and Service CIDRs, .svc and the cluster's DNS domain. It does not add the other hosts, so that adding a host restarts nothing.
 #    noProxy: []
-#    # url of the proxy, for both HTTP and HTTPS: http://proxy.example:3128, or https://.
+#    # url of the proxy for both HTTP and HTTPS traffic, such as http://proxy.example:3128. The scheme can also be https.
 #    url: ""
-#  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; by default /var/lib/containerd, /var/lib/crio or /var/lib/docker. Only containerd's can be changed later: each host stops its Pods while its images are copied there.
+#  # root is a dedicated directory for images and containers, such as /data/containerd if /data is a mount point. The default is /var/lib/containerd, /var/lib/crio or /var/lib/docker. It can be changed later only with containerd: each host stops its Pods while its images are copied.
 #  root: "/var/lib/containerd"
 
 ## scheduler sets flags of kube-scheduler.
 #scheduler:
-#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
+#  # extraArgs are flags for this component, without leading dashes. They override Kubewright's defaults, but flags that other components depend on are rejected.
 #  extraArgs: {}
-#  # extraMounts are directories of the host that it sees, for sockets and for files that others keep up to date. Files that flags name need none.
+#  # extraMounts are host directories to mount in the component's Pod, for sockets or for files that other programs update. Files that flags refer to are mounted automatically.
 #  extraMounts: []
 
-## timeSync runs chrony on hosts. Set it unless something else keeps their clocks within two seconds.
+## timeSync runs chrony on the hosts. Set it unless something else keeps their clocks within two seconds of each other.
 #timeSync:
-#  # mode is chrony, or leave for hosts whose clocks are somebody else's business; a clock that is off is refused all the same. By default it is chrony if servers or serverHosts are given, and leave otherwise: what keeps the clocks of hosts usually does it well. With chrony and neither of them, control planes serve time to all and follow each other.
+#  # mode is chrony, or leave to keep the hosts' existing time synchronization. Excessive clock skew is refused in both modes. The default is chrony if servers or serverHosts is set, and leave otherwise. With chrony and neither field, the control plane nodes synchronize with each other and serve time to all hosts.
 #  mode: "leave"
-#  # serverHosts are names of hosts that ask the servers and serve time to all other hosts; control planes by default, if there are no servers outside. Ranges as in hosts.
+#  # serverHosts are the hosts that query the servers and serve time to all other hosts. If servers is empty, the default is the control plane nodes. Ranges are allowed.
 #  serverHosts: []
-#  # servers outside of the cluster, by address or DNS name.
+#  # servers are NTP servers outside the cluster, by IP address or DNS name.
 #  servers: []
 
-## upgrade lets a minor upgrade pause while it can still be undone.
+## upgrade adds a pause to minor upgrades, during which you can still roll back.
 #upgrade:
-#  # soak is how long control planes run the new binaries, which behave as the older version, before the rest follows: 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
+#  # soak is how long the control plane runs the new binaries while emulating the old version, before the upgrade continues, such as 24h; 0s by default. To roll back during this time, restore the old kubernetesVersion and apply.
 #  soak: "0s"

@@ -1,16 +1,16 @@
-# A cluster file of Kubewright. "kubewright explain" says what else there is,
-# "kubewright validate" what is wrong, "kubewright plan" what would be done.
+# Kubewright cluster file. "kubewright explain" describes all fields,
+# "kubewright validate" checks this file, "kubewright plan" previews changes.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
+# endpoint.name defaults to api.NAME.internal and is fixed at creation.
 name: prod
-# Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
-# sudo will do.
+# SSH logins use the settings in ~/.ssh/config, or the user root. Any user with
+# sudo rights also works.
 #ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
-# They carry no etcd: of 3 control planes, 2 may fail.
+# With etcd on other hosts, 3 control plane nodes tolerate the loss of 2.
 - {name: "cp[1-3]", address: "10.0.0.[11-13]", roles: [control-plane]}
-# Of 5 members of etcd, 2 may fail.
+# 5 etcd members tolerate the loss of 2.
 - {name: "etcd[1-5]", address: "10.0.0.[31-35]", roles: [etcd]}
 - {name: "w[001-600]", address: 10.0.1.1-10.0.3.88, roles: [worker]}
 kubelet: {kubeReserved: {cpu: "1", memory: 2Gi}, maxPods: 60}

@@ -123,7 +123,8 @@ func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotati
 	return payload, map[string]string{
 		"dev.cosignproject.cosign/signature": base64.StdEncoding.EncodeToString(signature),
 		"dev.sigstore.cosign/certificate":    string(inPEM(certificate)),
-		"dev.sigstore.cosign/bundle":         string(canonicalJSON(object{"SignedEntryTimestamp": timestamp, "Payload": entry})),
+		"dev.sigstore.cosign/bundle": string(canonicalJSON(object{"SignedEntryTimestamp": timestamp,
+			"Payload": entry})),
 	}
 }
 

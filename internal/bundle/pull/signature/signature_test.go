@@ -32,7 +32,7 @@ func TestRealAttestation(t *testing.T) {
 		"b3527515dc17c06fbe2860030f410eee69ea20079bd3a2c6f3dcf3b329b10751"}
 	by := Signer{"https://github.com/sigstore/sigstore-js/.github/workflows/release.yml@refs/heads/main", pulltest.GitHub}
 	checkError(t, root.Provenance(digest, b, by), "")
-	checkError(t, root.Provenance(v1.Hash{Algorithm: "sha512", Hex: "00"}, b, by), "other content")
+	checkError(t, root.Provenance(v1.Hash{Algorithm: "sha512", Hex: "00"}, b, by), "different content")
 	for field, want := range map[string]string{`"logIndex":"`: "log entry", `"payloadType":"`: "does not match"} {
 		checkError(t, root.Provenance(digest, bytes.ReplaceAll(b, []byte(field), []byte(field+"1")), by), want)
 	}
@@ -63,12 +63,12 @@ func TestCosign(t *testing.T) {
 		checkError(t, root.Image("r/pause", digest, payload, a, by), want)
 	}
 	payload, a := s.Image(by.Identity, "r/pause", digest.String())
-	checkError(t, root.Image("r/pause", other, payload, a, by), "another image")
-	checkError(t, root.Image("r/etcd", digest, payload, a, by), "another image")
+	checkError(t, root.Image("r/pause", other, payload, a, by), "different image")
+	checkError(t, root.Image("r/etcd", digest, payload, a, by), "different image")
 	_, second := s.Image(by.Identity, "r/pause", digest.String())
 	const log = "dev.sigstore.cosign/bundle"
 	a[log] = second[log]
-	checkError(t, root.Image("r/pause", digest, payload, a, by), "another signature")
+	checkError(t, root.Image("r/pause", digest, payload, a, by), "different signature")
 	delete(a, log)
 	checkError(t, root.Image("r/pause", digest, payload, a, by), "no transparency log entry")
 }
