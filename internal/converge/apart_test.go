@@ -297,7 +297,8 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 		return fmt.Sprint(steps[i].Resources)
 	}
 	before, problems := topology(t, dedicatedEtcdFile, is)
-	joined := strings.Replace(dedicatedEtcdFile, "[etcd]}", "[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
+	joined := strings.Replace(dedicatedEtcdFile, "[etcd]}",
+		"[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
 	after, more := topology(t, joined, is)
 	if got := blocking(append(problems, more...)); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)

@@ -53,10 +53,11 @@ func (s *Session) reachableControlPlanes() []string {
 // TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
 // gives the reason.
 func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied string, err error) {
-	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(), func(client *agent.Client, said func(string)) (err error) {
-		info, uncopied, err = client.TakeBackup(ctx, said)
-		return err
-	})
+	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(),
+		func(client *agent.Client, said func(string)) (err error) {
+			info, uncopied, err = client.TakeBackup(ctx, said)
+			return err
+		})
 	return info, uncopied, err
 }
 
@@ -144,9 +145,10 @@ func (s *Session) Recover(ctx context.Context, name string, w backup.Wanted) (ma
 	}
 	hosts, store := s.backupSource(k)
 	// Try only one host, because the API server would give every host the same answer.
-	err = s.onFirstWorkingHost(ctx, hosts[:min(1, len(hosts))], func(client *agent.Client, said func(string)) (err error) {
-		made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
-		return err
-	})
+	err = s.onFirstWorkingHost(ctx, hosts[:min(1, len(hosts))],
+		func(client *agent.Client, said func(string)) (err error) {
+			made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
+			return err
+		})
 	return made, err
 }

@@ -141,7 +141,8 @@ func rules() []rule {
 			remedy: "Give etcd a dedicated SSD, and check what else writes to this disk. A slow disk makes etcd " +
 				"lose its leader, and the API hangs for seconds",
 		}, {
-			name: "certificates ran out", title: "certificates are expired or invalid", symptoms: re(`x509|certificate`),
+			name: "certificates ran out", title: "certificates are expired or invalid",
+			symptoms: re(`x509|certificate`),
 			evidence: statusErrors(plan.KindCertificate, re(`certificate (has expired|is expired)`)),
 			remedy: "Run \"kubewright apply\" to renew the certificates that Kubewright issued. Kubelets renew " +
 				"their own; if one does not, \"journalctl -u kubelet\" shows why",

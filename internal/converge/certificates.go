@@ -44,7 +44,8 @@ type ListedCertificate struct {
 // Certificates lists the certificates on a host, or on all hosts if host is empty. It takes no locks and does not need
 // the API server.
 func (s *Session) Certificates(ctx context.Context, host string) (CertificateList, error) {
-	v := statusData{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}}
+	v := statusData{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{},
+		lost: map[string]string{}}
 	v.hosts, v.missing = s.Facts()
 	var mu sync.Mutex
 	if err := s.fleet.each(ctx, func(m *member) {

@@ -36,7 +36,7 @@ func TestWhyNoKeys(t *testing.T) {
 	if err := whyNoKeys(w.cluster, w.hosts, w.missing); err != nil {
 		t.Errorf("with a reachable control plane that has the keys: %v", err)
 	}
-	for _, c := range [][2]string{{"cp3", "is reachable: cp1: dialling"}, {"cp1", "no cluster yet"}} {
+	for _, c := range [][2]string{{"cp3", "is reachable: cp1: dialling"}, {"cp1", "does not exist yet"}} {
 		w.hosts[c[0]] = facts.Host{}
 		if err := whyNoKeys(w.cluster, w.hosts, w.missing); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%v; want %s", err, c[1])

@@ -169,7 +169,8 @@ func (v *surveyResult) measurements(h v1alpha1.Host) []resource.Report {
 	reports := []resource.Report{
 		kernel.RoomReport{Dirs: v.diskSpaceDirs(h)}, kernel.ListenersReport{},
 		kernel.NameServersReport{Servers: v.hosts[h.Name].NameServers, Name: dnsProbeName, Limit: dnsProbeTime},
-		kernel.PathsReport{To: v.pathTargets(h)}, kernel.ConflictsReport{Own: append(addressesOf(h), v.unclaimedVIP(h)...),
+		kernel.PathsReport{To: v.pathTargets(h)},
+		kernel.ConflictsReport{Own: append(addressesOf(h), v.unclaimedVIP(h)...),
 			Wait: arpTime},
 	}
 	for _, s := range v.syncs(h) {

@@ -225,10 +225,10 @@ func TestShortPaths(t *testing.T) {
 			measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Pass, ""},
 		{"short, user's network plugin", "network: {plugin: none}", measure.Path{Answers: true, Sends: 1500,
 			Carries: 1400}, Fail, "network.mtu: 1400"},
-		{"large pings unanswered", "", measure.Path{Answers: true, Sends: 1500}, Warn, "let it pass"},
-		{"unanswered", "", measure.Path{Sends: 1500}, Warn, "let it pass"},
-		{"no route", "", measure.Path{NoRoute: true, Why: "network is unreachable"}, Fail, "Add one"},
-		{"unknown", "", measure.Path{Why: "operation not permitted"}, NotChecked, "Run it again"},
+		{"large pings unanswered", "", measure.Path{Answers: true, Sends: 1500}, Warn, "allow it"},
+		{"unanswered", "", measure.Path{Sends: 1500}, Warn, "allow it"},
+		{"no route", "", measure.Path{NoRoute: true, Why: "network is unreachable"}, Fail, "Add a route"},
+		{"unknown", "", measure.Path{Why: "operation not permitted"}, NotChecked, "Run the command again"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMeasured(t)
@@ -281,18 +281,20 @@ func TestSizes(t *testing.T) {
 		warns            []string
 	}{
 		{"control plane with etcd", "", "cp1", 60, 16 << 30, 150e9, []string{
-			"memory: it has 16GiB, and a host with its roles should have 20 GB in a cluster of 60 nodes"}},
+			"the host has 16GiB of memory, but 20 GB are recommended for its roles in a cluster of 60 nodes"}},
 		{"control plane with etcd, large enough", "", "cp1", 60, 20 << 30, 150e9, nil},
 		{"control plane, dedicated etcd", apart, "cp1", 60, 16 << 30, 0, nil},
 		{"control plane, dedicated etcd, too small", apart, "cp1", 60, 8 << 30, 0, []string{
-			"memory: it has 8GiB, and a host with its roles should have 16 GB in a cluster of 60 nodes"}},
+			"the host has 8GiB of memory, but 16 GB are recommended for its roles in a cluster of 60 nodes"}},
 		{"dedicated etcd", apart, "e1", 60, 16 << 30, 150e9, nil},
 		{"dedicated etcd, too small", apart, "e1", 60, 8 << 30, 50 << 30, []string{
-			"memory: it has 8GiB, and a host with its roles should have 16 GB in a cluster of 60 nodes",
-			"etcd's disk (/var/lib) has 50GiB, and a host with its roles should have 150 GB in a cluster of 60 nodes"}},
+			"the host has 8GiB of memory, but 16 GB are recommended for its roles in a cluster of 60 nodes",
+			"the etcd disk (/var/lib) has 50GiB, but 150 GB are recommended for the host's roles in a cluster " +
+				"of 60 nodes"}},
 		{"nominal size minus file system overhead", "", "cp1", 5, 16 << 30, 49e9, nil},
 		{"a small disk", "", "cp1", 5, 16 << 30, 20 << 30, []string{
-			"etcd's disk (/var/lib) has 20GiB, and a host with its roles should have 50 GB in a cluster of 5 nodes"}},
+			"the etcd disk (/var/lib) has 20GiB, but 50 GB are recommended for the host's roles in a cluster " +
+				"of 5 nodes"}},
 		{"worker", "", "w1", 60, 1 << 30, 0, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

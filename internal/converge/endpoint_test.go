@@ -70,8 +70,8 @@ func TestUnreachableEndpoint(t *testing.T) {
 		t.Errorf("well: %v", list)
 	}
 	list := unreachableEndpoint(c, []string{"w1", "w2"}, map[string]string{"w2": "10.0.0.10:6443: connection refused"})
-	const want = "no API server of the cluster answers at the endpoint, 10.0.0.10:6443, asked from w2: connection " +
-		"refused"
+	const want = "none of the cluster's API servers responds at the endpoint 10.0.0.10:6443 (probed from w2): " +
+		"connection refused"
 	if len(list) != 1 || list[0].Blocks || !list[0].Careful || list[0].Message != want ||
 		!strings.Contains(list[0].Remedy, "kubewright endpoint config") {
 		t.Errorf("unreachable from one host: got %+v", list)
@@ -205,7 +205,8 @@ func TestJoinByAnEndpoint(t *testing.T) {
 		"{kind: external, address: 10.0.0.10, local: true}": "10.0.0.12 api.prod.internal",
 		"{kind: external, address: api.example.com}":        "",
 	} {
-		if j := joinInstructions(withEndpoint(t, endpoint), "cp2", nil, kubeapi.MadeToken{Token: "t"}); j.Hosts != want {
+		if j := joinInstructions(withEndpoint(t, endpoint), "cp2", nil,
+			kubeapi.MadeToken{Token: "t"}); j.Hosts != want {
 			t.Errorf("%s: %q, want %q", endpoint, j.Hosts, want)
 		}
 	}

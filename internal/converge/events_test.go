@@ -107,7 +107,7 @@ func TestEventsMove(t *testing.T) {
 	told := lives
 	told.Settings = map[string]string{facts.EtcdOverrides: "/events#https://10.0.0.21:2382"}
 	told.Manifests = map[string]string{"etcd-events.yaml": "x", "kube-apiserver.yaml": "x"}
-	if !said(moves(on, lives), "expire within an hour") || !said(moves("", told), "the etcd for events is removed") {
+	if !said(moves(on, lives), "expire within an hour") || !said(moves("", told), "the events etcd will be removed") {
 		t.Error("no warning about the loss of events")
 	}
 	if len(moves(on, told))+len(moves("", lives))+len(moves(on, facts.Kubernetes{})) > 0 {

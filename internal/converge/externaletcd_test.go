@@ -139,13 +139,13 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		"one endpoint unreachable from one host": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), unreachable},
 			"cp2": {healthy(a, "1"), healthy(b, "2")}},
 			"external; 1 of 2 endpoints",
-			[]string{"external etcd is unhealthy at " + b + ", asked from cp1: connection refused"}},
+			[]string{"external etcd is unhealthy at " + b + ", queried from cp1: connection refused"}},
 		"none": {map[string][]etcd.Server{"cp1": {{URL: a, Unhealthy: "no route"}, unreachable}},
 			"and none has a quorum", []string{"etcd: external; 0 of 2", "at " + a, "at " + b}},
 		"no host could query it": {nil, "the others are unknown", []string{"etcd: external; 0 of 2"}},
 		"nearly full": {map[string][]etcd.Server{
 			"cp1": {{URL: a, Cluster: "c", ID: "1", Size: 90, Quota: 100}, healthy(b, "2")}},
-			"2 of 2", []string{"the database of external etcd at " + a + " has reached 90%"}},
+			"2 of 2", []string{"the database of the external etcd at " + a + " has reached 90%"}},
 		"an alarm": {map[string][]etcd.Server{
 			"cp1": {{URL: a, Cluster: "c", ID: "1", Alarms: []string{"NOSPACE"}}, healthy(b, "2")}},
 			"2 of 2", []string{"external etcd has raised the alarm NOSPACE"}},

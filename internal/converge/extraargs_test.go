@@ -34,11 +34,11 @@ etcd: {extraArgs: {feature-gates: InitialCorruptCheck=false}}
 		got = append(got, p.Message)
 	}
 	want := []string{
-		"etcd.extraArgs.feature-gates has InitialCorruptCheck=false: a member of etcd whose data are damaged starts, " +
-			"and answers with them",
-		"apiServer.extraArgs.disable-admission-plugins has NodeRestriction: a kubelet may change other nodes than its " +
-			"own, and delete their Pods",
-		"controllerManager.extraArgs.controllers has -tokencleaner: tokens that have expired stay in the API",
+		"etcd.extraArgs.feature-gates contains InitialCorruptCheck=false: an etcd member with corrupt data starts " +
+			"and serves that data",
+		"apiServer.extraArgs.disable-admission-plugins contains NodeRestriction: a kubelet can modify other nodes " +
+			"and delete their Pods",
+		"controllerManager.extraArgs.controllers contains -tokencleaner: expired bootstrap tokens are not deleted",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got warnings %q; want %q", got, want)

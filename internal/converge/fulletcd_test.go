@@ -58,9 +58,9 @@ func TestFullEtcdSteps(t *testing.T) {
 		{"events", "etcd for events moves", func(w Input) { raise(w, "NOSPACE") }, "etcd-events alarm", "cp1",
 			"etcd-events is full"},
 		{"unreachable", "etcd is full", func(w Input) { delete(w.Hosts, "cp3") }, "etcd alarm", "",
-			"stays so while cp3 is unreachable"},
+			"cannot be freed while cp3 is unreachable"},
 		{"corrupt", "etcd is full", func(w Input) { raise(w, "CORRUPT", "NOSPACE") }, "etcd alarm", "",
-			"alarm CORRUPT"},
+			"CORRUPT alarm"},
 		{"no alarm", "nothing changes", func(Input) {}, "etcd defragmented", "", ""},
 	} {
 		w := all["running, "+c.topology].input(t)

@@ -21,7 +21,8 @@ func (w Input) guards(c component.Context) []plan.Finding {
 	}
 	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), w.External.Problems(), etcd.MoveEvents(c),
 		etcd.UnreachableEvents(c),
-		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), standaloneWarning(c))
+		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster),
+		standaloneWarning(c))
 }
 
 // standaloneWarning warns about the limits of a new cluster whose control planes have no Node objects.

@@ -39,7 +39,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 		"a stripped Debian 12": {bundle: everything(), images: images, packages: "apparmor",
 			is: func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser, facts.HAProxy} }},
 		"a stripped Debian 13": {bundle: everything(), images: images,
-			says: "it has no /sbin/apparmor_parser, so AppArmor does not confine containers",
+			says: "the host lacks /sbin/apparmor_parser, so AppArmor does not confine containers",
 			is: func(f *facts.Host) {
 				f.OS.Version, f.AppArmor, f.Lacks = "13", true, []string{facts.AppArmorParser}
 			}},

@@ -42,7 +42,7 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 	case len(byID) > 1:
 		var all []string
 		for _, i := range slices.Sorted(maps.Keys(byID)) {
-			all = append(all, fmt.Sprintf("%s: cluster %s", strings.Join(byID[i], ", "), i))
+			all = append(all, fmt.Sprintf("%s in cluster %s", strings.Join(byID[i], ", "), i))
 		}
 		return "", []plan.Finding{{Message: "the control-plane and etcd hosts belong to different clusters: " +
 			strings.Join(all, "; "),

@@ -57,26 +57,35 @@ func TestIdentify(t *testing.T) {
 		problem string // prefix of the first problem
 		blocks  string // the host that it blocks; "" for all
 	}{
-		{name: "a new cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""),
+		{name: "a new cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""),
+			"c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""),
 			"w1": hostInCluster("w1", "")}, id: "fresh"},
-		{name: "an existing cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "x"),
-			"c3": hostInCluster("c3", "x"), "w1": hostInCluster("w1", "x")}, id: "x"},
-		{name: "a partly created cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "x"),
-			"c3": hostInCluster("c3", "")}, id: "x"},
+		{name: "an existing cluster",
+			hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "x"),
+				"c3": hostInCluster("c3", "x"), "w1": hostInCluster("w1", "x")}, id: "x"},
+		{name: "a partly created cluster",
+			hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "x"),
+				"c3": hostInCluster("c3", "")}, id: "x"},
 		{name: "one reachable host has the ID", hosts: map[string]facts.Host{"c3": hostInCluster("c3", "x")}, id: "x"},
 		{name: "no host is reachable",
-			problem: "only 0 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
+			problem: "cannot tell whether a cluster already exists: only 0 of 3 control-plane and etcd hosts are " +
+				"reachable, and none of them belongs to a cluster"},
 		{name: "most are reachable but have no ID",
-			hosts:   map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "")},
-			problem: "only 2 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
-		{name: "two clusters", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "y"),
-			"c3": hostInCluster("c3", "x")},
-			problem: "the control-plane and etcd hosts belong to different clusters: c1, c3 is of x; c2 is of y"},
-		{name: "a foreign worker", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", "y"),
-			"w2": hostInCluster("w2", "x")}, id: "x",
-			problem: "w1: it belongs to another cluster, called y (y)", blocks: "w1"},
-		{name: "a clone", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", ""), "w2": clone}, id: "x",
-			problem: "w2: it and w1 have the same /etc/machine-id", blocks: "w2"},
+			hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""), "c2": hostInCluster("c2", "")},
+			problem: "cannot tell whether a cluster already exists: only 2 of 3 control-plane and etcd hosts are " +
+				"reachable, and none of them belongs to a cluster"},
+		{name: "two clusters",
+			hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "c2": hostInCluster("c2", "y"),
+				"c3": hostInCluster("c3", "x")},
+			problem: "the control-plane and etcd hosts belong to different clusters: c1, c3 in cluster x; c2 " +
+				"in cluster y"},
+		{name: "a foreign worker",
+			hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", "y"),
+				"w2": hostInCluster("w2", "x")}, id: "x",
+			problem: "w1: the host belongs to another cluster, called y (y)", blocks: "w1"},
+		{name: "a clone", hosts: map[string]facts.Host{"c1": hostInCluster("c1", "x"), "w1": hostInCluster("w1", ""),
+			"w2": clone}, id: "x",
+			problem: "w2: this host and w1 have the same /etc/machine-id", blocks: "w2"},
 	} {
 		id, problems := identify(model(t), c.hosts, "fresh")
 		if id != c.id {
@@ -135,7 +144,7 @@ func TestInventory(t *testing.T) {
 		t.Errorf("%q: %+v", names(all), all.Hosts)
 	}
 	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].String(),
-		`old1 is not in the cluster file any more`) {
+		`old1 is no longer in the cluster file`) {
 		t.Errorf("%v", problems)
 	}
 	steps, err := inventorySteps(model(t), hosts, nil, all, nil)

@@ -87,7 +87,8 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 	for _, f := range hosts {
 		exists = exists || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !etcdBelongsToUser(c, f)
 	}
-	if k.state = k.record.observe(c, hosts); k.state.Serial == 0 && !exists && unreachable == 0 && k.backupFiles == nil {
+	if k.state = k.record.observe(c,
+		hosts); k.state.Serial == 0 && !exists && unreachable == 0 && k.backupFiles == nil {
 		problems = k.firstRecord(c)
 	}
 	keys.State, keys.Encrypts = k.state, encrypts(c, hosts, k.state, k.backupFiles)
@@ -107,8 +108,8 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 			}
 			problems = append(problems,
 				plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("%s differs between hosts: %s each have a different version", path,
-						strings.Join(sides, " and ")),
+					Message: fmt.Sprintf("%s differs between hosts: %s", path,
+						strings.Join(sides, " versus ")),
 					Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
 						"everything that it signed, or reset the hosts that have it"})
 			return "", false
@@ -172,7 +173,7 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 	}
 	lacking = k.fillFromBackup(lacking, keys)
 	switch {
-	case len(lacking) == 0 && needsBackupKey && unreachable == 0: // otherwise an unreachable control plane may have the key
+	case len(lacking) == 0 && needsBackupKey && unreachable == 0: // an unreachable host could have the key
 		digest, err := k.makeBackupKey()
 		if err != nil {
 			return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the backup key: " +
@@ -332,7 +333,7 @@ func (k *keyring) resource(host string, id resource.ID) resource.Resource {
 func (k *keyring) Sign(ctx context.Context, host string, of resource.ID, request []byte) ([]byte, error) {
 	r, ok := k.resource(host, of).(resource.Certified)
 	if !ok {
-		return nil, fmt.Errorf("%s is not authorized to request a certificate for %s", host, of)
+		return nil, fmt.Errorf("%s is not authorized to request a signature for %s", host, of)
 	}
 	wanted := r.Requested()
 	pair, err := k.authority(ctx, wanted.CA)

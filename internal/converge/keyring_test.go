@@ -100,7 +100,8 @@ func TestSee(t *testing.T) {
 	keys, others := freshKeys(t, c), freshKeys(t, c)
 	all := factsWithKeys(keys)
 	worker := factsWithKeys(map[string][]byte{certificatePath(pki.Kubernetes): keys[certificatePath(pki.Kubernetes)]})
-	foreign := factsWithKeys(map[string][]byte{certificatePath(pki.Kubernetes): others[certificatePath(pki.Kubernetes)]})
+	foreign := factsWithKeys(
+		map[string][]byte{certificatePath(pki.Kubernetes): others[certificatePath(pki.Kubernetes)]})
 	none := facts.Host{}
 	withData := none
 	withData.Kubernetes.Etcd.Data = true
@@ -119,7 +120,7 @@ func TestSee(t *testing.T) {
 		{name: "a new cluster without encryption", more: "encryption: {provider: none}\n",
 			hosts: map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none}, known: 3, shared: 3, made: true},
 		{name: "a new cluster with an unreachable host", hosts: map[string]facts.Host{"cp1": none, "cp2": none},
-			blocks: "1 did not answer: whether the cluster has them cannot be known"},
+			blocks: "(unreachable control planes: 1)"},
 		{name: "all have them", hosts: map[string]facts.Host{"cp1": all, "cp2": all, "cp3": all, "w1": worker},
 			known: 3, shared: 4},
 		{name: "one has them, as when a first run was interrupted",
@@ -134,33 +135,34 @@ func TestSee(t *testing.T) {
 			shared: 4},
 		{name: "a worker has another CA", hosts: map[string]facts.Host{"cp1": all, "cp2": all, "cp3": all,
 			"w1": foreign}, known: 2, shared: 4,
-			blocks: "hosts have different files at /etc/kubernetes/pki/ca.crt: cp1, cp2, cp3 and w1 differ from each " +
-				"other"},
+			blocks: "/etc/kubernetes/pki/ca.crt differs between hosts: cp1, cp2, cp3 versus w1"},
 		{name: "control planes have different keys of service accounts", hosts: map[string]facts.Host{
 			"cp1": all, "cp2": factsWithKeys(map[string][]byte{
 				credential.ServiceAccountKey: others[credential.ServiceAccountKey]}), "cp3": all}, known: 3, shared: 3,
-			blocks: "hosts have different files at /etc/kubernetes/pki/sa.key: cp1, cp3 and cp2 differ from each other"},
+			blocks: "/etc/kubernetes/pki/sa.key differs between hosts: cp1, cp3 versus cp2"},
 		{name: "missing in a bootstrapped cluster", hosts: map[string]facts.Host{"cp1": formedHost(none), "cp2": none,
-			"cp3": none}, blocks: "although the cluster has lived"},
+			"cp3": none}, blocks: "the cluster already exists"},
 		{name: "missing although there is data", hosts: map[string]facts.Host{"cp1": none, "cp2": withData,
-			"cp3": none}, blocks: "although the cluster has lived"},
+			"cp3": none}, blocks: "the cluster already exists"},
 		{name: "missing encryption configuration",
 			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.EncryptionConfig))),
 				"cp2": none, "cp3": none}, known: 3, shared: 3,
-			blocks: "encryption.yaml, although the cluster has lived"},
+			blocks: "missing on all reachable control planes: /etc/kubernetes/encryption.yaml"},
 		{name: "a CA key that no host has",
 			hosts: map[string]facts.Host{"cp1": factsWithKeys(without(keys, keyPath(pki.Etcd))),
 				"cp2": none, "cp3": none}, known: 3, shared: 4,
-			blocks: "the key of the CA etcd/ca is on none"},
+			blocks: "the private key of the CA etcd/ca is missing"},
 		{name: "a CA key that an unreachable host may have",
 			hosts: map[string]facts.Host{"cp1": factsWithKeys(without(keys, keyPath(pki.Etcd))), "cp2": none}, known: 3,
 			shared: 4,
-			warns:  "the key of the CA etcd/ca is on none"},
+			warns:  "the private key of the CA etcd/ca is missing"},
 		{name: "a cluster that predates backups",
-			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))), "cp2": none,
+			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))),
+				"cp2": none,
 				"cp3": none}, known: 3, shared: 4},
 		{name: "an unreachable control plane may have the backup key",
-			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))), "cp2": none},
+			hosts: map[string]facts.Host{"cp1": formedHost(factsWithKeys(without(keys, credential.BackupKey))),
+				"cp2": none},
 			known: 3, shared: 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -319,15 +321,17 @@ func TestSign(t *testing.T) {
 		want       string
 	}{
 		{"another host's", "cp2", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
-			"cp2 shall have no certificate for certificate /etc/kubernetes/pki/apiserver"},
+			"cp2 is not authorized to request a signature for certificate /etc/kubernetes/pki/apiserver"},
 		{"an unplanned certificate", "cp1", credential.Certificate{Path: credential.PKIDir + "/admin"}.ID(),
-			"shall have no certificate"},
-		{"not a certificate", "cp1", resource.ID{Kind: "file", Name: "/etc/x"}, "shall have no certificate"},
-		{"a resource that uses a secret", "cp1", credential.CA{Name: pki.Kubernetes}.ID(), "shall have no certificate"},
+			"is not authorized to request a signature"},
+		{"not a certificate", "cp1", resource.ID{Kind: "file", Name: "/etc/x"},
+			"is not authorized to request a signature"},
+		{"a resource that uses a secret", "cp1", credential.CA{Name: pki.Kubernetes}.ID(),
+			"is not authorized to request a signature"},
 		{"an unknown host", "nobody", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
-			"shall have no certificate"},
+			"is not authorized to request a signature"},
 		{"an unknown CA", "cp1", credential.Certificate{Path: credential.PKIDir + "/strange"}.ID(),
-			"there is no CA strange"},
+			"unknown CA strange"},
 	} {
 		if got, err := k.Sign(t.Context(), tt.host, tt.of, request(t)); err == nil || got != nil ||
 			!strings.Contains(err.Error(), tt.want) {
@@ -359,17 +363,18 @@ func TestSecret(t *testing.T) {
 	}{
 		{"a shared file", "cp1", account, credential.ServiceAccountKey, keys[credential.ServiceAccountKey], ""},
 		{"a key of a CA", "cp1", authority, "ca.key", keys[keyPath(pki.Kubernetes)], ""},
-		{"another name", "cp1", account, credential.EncryptionConfig, nil, "has no use for it"},
-		{"a name that is a path", "cp1", account, "/etc/shadow", nil, "has no use for it"},
-		{"an unplanned resource", "cp2", account, credential.ServiceAccountKey, nil, "has no use for it"},
+		{"another name", "cp1", account, credential.EncryptionConfig, nil, "is not authorized"},
+		{"a name that is a path", "cp1", account, "/etc/shadow", nil, "is not authorized"},
+		{"an unplanned resource", "cp2", account, credential.ServiceAccountKey, nil, "is not authorized"},
 		{"a certificate resource", "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(), "ca.key",
 			nil,
-			"has no use for it"},
+			"is not authorized"},
 		{"the token, which only workers use", "cp1", bootstrap().ID(), credential.BootstrapTokenSecret, nil,
-			"has no use for it"},
+			"is not authorized"},
 		{"a shared file for a worker", "w1", account, credential.ServiceAccountKey, nil,
-			"w1 is no control plane, and others get no keys"},
-		{"a key for a worker", "w1", authority, "ca.key", nil, "w1 is no control plane, and others get no keys"},
+			"w1 is not a control plane; only control planes receive keys"},
+		{"a key for a worker", "w1", authority, "ca.key", nil,
+			"w1 is not a control plane; only control planes receive keys"},
 	} {
 		content, err := k.Secret(t.Context(), tt.host, tt.of, tt.secret)
 		switch {
@@ -412,7 +417,8 @@ func TestFetching(t *testing.T) {
 		{"no host has it any more", machines{"cp2": changed, "cp3": without(keys, credential.ServiceAccountKey)},
 			[]string{"cp1", "cp2", "cp3"},
 			"no control plane could provide /etc/kubernetes/pki/sa.key: cp1 is gone\n" +
-				"/etc/kubernetes/pki/sa.key changed on cp2 meanwhile\ncp3 has no /etc/kubernetes/pki/sa.key any more"},
+				"/etc/kubernetes/pki/sa.key changed on cp2 during the run\ncp3 no longer has " +
+				"/etc/kubernetes/pki/sa.key"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var asked []string

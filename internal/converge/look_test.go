@@ -45,7 +45,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 				t.Errorf("c1 is not reported as unreachable: %+v", status.Findings)
 			}
 			_, err = s.Issue(context.Background(), nil, time.Hour)
-			if err == nil || !strings.Contains(err.Error(), "c0: it has no API server") ||
+			if err == nil || !strings.Contains(err.Error(), "c0: no API server is installed") ||
 				!strings.Contains(err.Error(), "c1: the host is unreachable") {
 				t.Errorf("issuing a certificate without an API server returned %v", err)
 			}

@@ -19,9 +19,9 @@ func roleOf(name string) []string {
 
 func TestManyLeave(t *testing.T) {
 	const (
-		unreachable = "; not counted: "
-		loss        = "what the cluster stored on these hosts is gone, and their Pods have to find room on the "
-		likely      = "): most likely it is not the right file, or not all of it"
+		unreachable = "; not counting "
+		loss        = "the cluster's data on these hosts is deleted, and their Pods must fit on the remaining "
+		likely      = "): it is probably the wrong file, or incomplete"
 		worldwide   = "w1 w2 w3 w4 w5 w6 w7"
 	)
 	for _, c := range []struct {
@@ -37,31 +37,31 @@ func TestManyLeave(t *testing.T) {
 		{name: "the only worker leaves", remembered: "c1 c2 c3 w1", file: "c1 c2 c3"},
 		{name: "one of two hosts leaves", remembered: "c1 w1", file: "c1"},
 		{name: "two of three hosts are all workers", remembered: "c1 w1 w2", file: "c1",
-			message: "2 of 3 hosts leave the cluster (0 of 1 control planes, 2 of 2 workers" + likely,
-			loss:    loss + "1 that stay"},
+			message: "2 of 3 hosts from the cluster (0 of 1 control planes, 2 of 2 workers" + likely,
+			loss:    loss + "1"},
 		{name: "all workers", remembered: "c1 c2 c3 c4 c5 w1 w2", file: "c1 c2 c3 c4 c5",
-			message: "2 of 7 hosts leave the cluster (0 of 5 control planes, 2 of 2 workers"},
+			message: "2 of 7 hosts from the cluster (0 of 5 control planes, 2 of 2 workers"},
 		{name: "all workers, and others are added", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w8 w9",
-			message: "2 of 5 hosts leave"},
+			message: "2 of 5 hosts from"},
 		{name: "all workers but one", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w2"},
 		{name: "half, of four", remembered: "c1 w1 w2 w3", file: "c1 w1"},
 		{name: "half, of six", remembered: "c1 c2 c3 " + "w1 w2 w3 w4 w5", file: "c1 c2 c3 w5",
-			message: "4 of 8 hosts leave the cluster (0 of 3 control planes, 4 of 5 workers" + likely,
-			loss:    loss + "4 that stay"},
+			message: "4 of 8 hosts from the cluster (0 of 3 control planes, 4 of 5 workers" + likely,
+			loss:    loss + "4"},
 		{name: "less than half", remembered: "c1 c2 c3 w1 w2 w3 w4", file: "c1 c2 c3 w4"},
 		{name: "another cluster's file, with one host in common", remembered: "c1 c2 c3 w1 w2", file: "c1 c8 c9 w8 w9",
-			message: "4 of 5 hosts leave the cluster (2 of 3 control planes, 2 of 2 workers",
-			loss:    loss + "1 that stay; 1 of 3 members of etcd may fail then without the API stopping"},
+			message: "4 of 5 hosts from the cluster (2 of 3 control planes, 2 of 2 workers",
+			loss:    loss + "1; afterwards the API tolerates the failure of 1 of 3 etcd members"},
 
 		{name: "five control planes become three", remembered: "c1 c2 c3 c4 c5 w1 w2", file: "c1 c2 c3 w1 w2"},
 		{name: "five control planes without workers become three", remembered: "c1 c2 c3 c4 c5", file: "c3 c4 c5"},
 		{name: "five control planes become one", remembered: "c1 c2 c3 c4 c5 " + worldwide, file: "c1 " + worldwide,
-			message: "4 of 12 hosts leave the cluster (4 of 5 control planes, 0 of 7 workers"},
+			message: "4 of 12 hosts from the cluster (4 of 5 control planes, 0 of 7 workers"},
 		{name: "three control planes become one", remembered: "c1 c2 c3 " + worldwide, file: "c1 " + worldwide,
-			message: "2 of 10 hosts leave the cluster (2 of 3 control planes, 0 of 7 workers" + likely,
-			loss:    loss + "8 that stay; 0 of 1 members of etcd may fail then without the API stopping"},
+			message: "2 of 10 hosts from the cluster (2 of 3 control planes, 0 of 7 workers" + likely,
+			loss:    loss + "8; afterwards the API tolerates the failure of 0 of 1 etcd members"},
 		{name: "three control planes that are workers become one", remembered: "b1 b2 b3", file: "b1",
-			message: "2 of 3 hosts leave the cluster (2 of 3 control planes, 2 of 3 workers"},
+			message: "2 of 3 hosts from the cluster (2 of 3 control planes, 2 of 3 workers"},
 		{name: "one of three control planes is replaced", remembered: "c1 c2 c3 w1", file: "c2 c3 c4 w1"},
 		{name: "the only control plane is replaced", remembered: "c1 w1", file: "c2 w1"},
 
@@ -71,8 +71,8 @@ func TestManyLeave(t *testing.T) {
 			file: "c1 w2", dead: "c2 c3"},
 		{name: "unreachable hosts and half of the rest are removed", remembered: "c1 c2 c3 " + worldwide,
 			file: "c1 c2 c3 w1", dead: "w6 w7",
-			message: "4 of 8 hosts leave the cluster (0 of 3 control planes, 4 of 5 workers" + unreachable +
-				"2 that do not answer" + likely},
+			message: "4 of 8 hosts from the cluster (0 of 3 control planes, 4 of 5 workers" + unreachable +
+				"2 unreachable" + likely},
 		{name: "forgotten hosts do not count", remembered: "c1 c2 c3 w1 w2 w3", file: "c1 c2 c3 w1", forget: "w2 w3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -111,7 +111,8 @@ func TestManyLeave(t *testing.T) {
 				return
 			}
 			if len(problems) != 1 || !problems[0].Blocks || problems[0].Host != "" || problems[0].Remedy == "" ||
-				!strings.Contains(problems[0].Message, "by this cluster file, "+c.message) || problems[0].Loss == "" ||
+				!strings.Contains(problems[0].Message,
+					"this cluster file removes "+c.message) || problems[0].Loss == "" ||
 				c.loss != "" && problems[0].Loss != c.loss {
 				t.Errorf("got %+v", problems)
 			}

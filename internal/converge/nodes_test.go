@@ -253,7 +253,7 @@ func TestDrainThatFails(t *testing.T) {
 	}
 	err := c.Drain(t.Context(), "w1", time.Second, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
-		"c1: drain w1: after 1s 1 Pod is still on w1:\n    default/a: may take 10m0s to end") {
+		"c1: drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
 		t.Errorf("got error %v", err)
 	}
 	err = c.Drain(t.Context(), "w9", time.Minute, agree)

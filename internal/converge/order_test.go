@@ -263,8 +263,9 @@ func topologies(t *testing.T) map[string]recorded {
 			"- {name: lb1, address: 10.0.0.41, roles: [loadbalancer]}\n" +
 			"- {name: lb2, address: 10.0.0.42, roles: [loadbalancer]}\n" +
 			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
-		"dedicated etcd hosts":                    {file: dedicatedEtcdFile},
-		"etcd for events on dedicated hosts":      {file: dedicatedEtcdFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n"},
+		"dedicated etcd hosts": {file: dedicatedEtcdFile},
+		"etcd for events on dedicated hosts": {file: dedicatedEtcdFile +
+			"etcd: {events: {hosts: [e1, e2, e3]}}\n"},
 		"external etcd":                           {file: externalEtcdFile(t)},
 		"standalone control planes":               {file: standaloneFile},
 		"running, Docker gives way to containerd": {file: threeAndTwo, is: onDocker},

@@ -192,13 +192,13 @@ func TestAwaitPods(t *testing.T) {
 		{"well", 0, nil, nil, 0, 0, ""},
 		{"recovers after a while", 20 * time.Second, nil, nil, 20 * time.Second, 21 * time.Second, ""},
 		{"never recovers", time.Hour, nil, nil, settleTime, settleTime + time.Second,
-			broken + ": its Pods do not reach the API"},
+			broken + ": Pods on this node cannot reach the API"},
 		{"the node can no longer be probed", time.Hour, lost, nil, settleTime, settleTime + time.Second,
-			broken + ": its Pods"},
+			broken + ": Pods on"},
 		{"the node no longer has Pods", time.Hour, empty, nil, settleRetry, settleRetry, ""},
-		{"the API goes down", time.Hour, unreachable, nil, settleTime, settleTime + time.Second, broken + ": its Pods"},
+		{"the API goes down", time.Hour, unreachable, nil, settleTime, settleTime + time.Second, broken + ": Pods on"},
 		{"no API", 0, nil, unreachable, settleTime, settleTime + time.Second,
-			"not known after 1m0s: no API server is ready"},
+			"not be tested within 1m0s: no API server is ready"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -258,19 +258,19 @@ func TestPodNetworkStatus(t *testing.T) {
 		// want holds the kind and host of each finding.
 		want []string
 	}{
-		{"well", all, "asked on 3 of 5 nodes: 3 reach other nodes, 3 the API, 3 DNS", nil},
-		{"no Pod to probe from", nil, "not asked: no node has a Pod with a network of its own", nil},
+		{"well", all, "tested on 3 of 5 nodes: 3 reach other nodes, 3 the API, 3 DNS", nil},
+		{"no Pod to probe from", nil, "not tested: no node has a Pod that uses the Pod network", nil},
 		{"a firewall on w1", map[string][]TargetKind{"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}},
-			"asked on 2 of 5 nodes: 0 reach other nodes, 1 the API, 1 DNS",
+			"tested on 2 of 5 nodes: 0 reach other nodes, 1 the API, 1 DNS",
 			[]string{"pod-firewall w1", " w1", " w1", "pod-firewall w2"}},
 		{"no Services on w1", map[string][]TargetKind{"w1": {APITarget, DNSTarget}, "w2": nil},
-			"asked on 2 of 5 nodes: 2 reach other nodes, 1 the API, 1 DNS",
+			"tested on 2 of 5 nodes: 2 reach other nodes, 1 the API, 1 DNS",
 			[]string{"services w1", "services w1"}},
 		{"no DNS", map[string][]TargetKind{"w1": {DNSTarget}, "w2": {DNSTarget}},
-			"asked on 2 of 5 nodes: 2 reach other nodes, 2 the API, 0 DNS",
+			"tested on 2 of 5 nodes: 2 reach other nodes, 2 the API, 0 DNS",
 			[]string{"cluster-dns w1", "cluster-dns w2"}},
 		{"no API", map[string][]TargetKind{"w1": {APITarget}},
-			"asked on 1 of 5 nodes: 1 reach other nodes, 0 the API, 1 DNS", []string{"pod-firewall w1"}},
+			"tested on 1 of 5 nodes: 1 reach other nodes, 0 the API, 1 DNS", []string{"pod-firewall w1"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -282,7 +282,8 @@ func TestPodNetworkStatus(t *testing.T) {
 			var got []string
 			for _, f := range s.Findings {
 				got = append(got, fmt.Sprint(f.Kind, " ", f.Host))
-				if f.Severity != plan.SeverityError || f.Remedy == "" || !strings.HasPrefix(f.Message, "its Pods ") {
+				if f.Severity != plan.SeverityError || f.Remedy == "" || !strings.HasPrefix(f.Message,
+					"Pods on this node ") {
 					t.Errorf("malformed finding %+v", f)
 				}
 			}

@@ -25,7 +25,7 @@ func TestStatusWithoutPlugin(t *testing.T) {
 		w.nodes[i].Ready, w.nodes[i].Why = false, "reason:NetworkPluginNotReady"
 	}
 	w.addons["rollout Deployment kube-system/coredns"] = "0 of 2 Pods are available"
-	w.findsOnly(t, false, "Pod CIDR 10.244.0.0/16; Service CIDR 10.96.0.0/16; MTU of Pods 1400\n")
+	w.findsOnly(t, false, "Pod CIDR 10.244.0.0/16; Service CIDR 10.96.0.0/16; Pod MTU 1400\n")
 	if s := w.look(); s.Nodes[0].State != Unhealthy {
 		t.Errorf("a node without a plugin is %s", s.Nodes[0].State)
 	}
@@ -37,7 +37,7 @@ func TestStatusWithoutPlugin(t *testing.T) {
 func TestStatusWithoutCloudController(t *testing.T) {
 	w := newWorld(t)
 	w.cluster.CloudProvider, w.nodes[3].Uninitialized = "external", true
-	w.findsOnly(t, false, "w1: its node takes no Pods")
+	w.findsOnly(t, false, "w1: no Pods are scheduled on the node")
 	for i := range w.nodes {
 		w.nodes[i].Uninitialized = true
 	}

@@ -45,9 +45,9 @@ func TestPreview(t *testing.T) {
 	}{
 		{"no upgrade", "v1.37.3", disk, free(1), ""},
 		{"enough space", "v1.37.1", disk, free(251), ""},
-		{"too little", "v1.37.1", disk, free(249), "take about 100MiB in /d, which leaves less than 15 %"},
-		{"no bundle for the old version", "v1.37.0", disk, free(251), "take about 140MiB"},
-		{"the report fails", "v1.37.1", disk, errors.New("I/O error"), "could not be found out: I/O error"},
+		{"too little", "v1.37.1", disk, free(249), "need about 100MiB in /d, which leaves less than 15 %"},
+		{"no bundle for the old version", "v1.37.0", disk, free(251), "need about 140MiB"},
+		{"the report fails", "v1.37.1", disk, errors.New("I/O error"), "could not run: I/O error"},
 		{"within the skew", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
 		{"a foreign node", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},
 			"x is not in the cluster file, so its kubelet stays at v1.33.9"},
@@ -55,7 +55,7 @@ func TestPreview(t *testing.T) {
 			"w1 is unreachable"},
 		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
-			"a is in use, which Kubernetes 1.37 does not serve any more: by ci"},
+			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},
 	} {
 		v := preview{Input: runningAt(t, c.from, ""), to: "v1.37.3", found: map[string]resource.Found{}}
 		v.Bundles = bundles
@@ -96,7 +96,7 @@ func TestSettingsOnTheWay(t *testing.T) {
 	c, _ := w.context(w.Bundles[0])
 	got := w.checkSettingsOnUpgradePath(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
-		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while it emulates v1.35.12") {
+		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
 		t.Errorf("got %+v", got)
 	}
 }

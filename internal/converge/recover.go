@@ -61,7 +61,7 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.connectDeparting(ctx); err != nil { // hosts that were removed from the cluster file may still have members
+	if err := s.connectDeparting(ctx); err != nil { // departing hosts may still have etcd members
 		return err
 	}
 	in, r, err := s.prepareRecovery(b, name, host)

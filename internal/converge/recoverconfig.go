@@ -207,8 +207,9 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		}
 	}
 	for i, f := range spec.Files {
-		list = append(list, NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, fileTargets(f) + " have a copy at " +
-			f.Path})
+		list = append(list,
+			NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, fileTargets(f) + " have a copy at " +
+				f.Path})
 	}
 	if e := spec.Etcd.External; e.Wanted() {
 		const dir = etcdmember.ExternalDir

@@ -33,23 +33,23 @@ func TestDifferencesOfARecoveredFile(t *testing.T) {
 	}{
 		{"the same", func(h []facts.InventoryHost) []facts.InventoryHost { return h }, ""},
 		{"another address", func(h []facts.InventoryHost) []facts.InventoryHost { h[0].Address = "10.9.0.1"; return h },
-			"c1 is at 10.0.0.1 in the file, and was reached at 10.9.0.1 before"},
+			"c1 is at 10.0.0.1 in the file but was last reached at 10.9.0.1"},
 		{"another port", func(h []facts.InventoryHost) []facts.InventoryHost { h[1].Port = 0; return h },
-			"w1 is at 10.0.0.2, port 2222 in the file, and was reached at 10.0.0.2 before"},
+			"w1 is at 10.0.0.2, port 2222 in the file but was last reached at 10.0.0.2"},
 		{"another role", func(h []facts.InventoryHost) []facts.InventoryHost {
 			h[1].Roles = []string{"etcd"}
 			return h
-		}, "w1 has the roles worker in the file, and had etcd before"},
+		}, "w1 has the roles worker in the file but previously had etcd"},
 		{"not joined", func(h []facts.InventoryHost) []facts.InventoryHost { return h[:1] },
-			"w1 is in the file, and was not reached before"},
+			"w1 is in the file but has never been reached"},
 		{"still there", func(h []facts.InventoryHost) []facts.InventoryHost {
 			return append(h, facts.InventoryHost{Name: "old", Address: "10.0.0.9"})
 		},
-			"old is not in the file, and was reached at 10.0.0.9 before: it has not left the cluster yet"},
+			"old is not in the file but has not been removed from the cluster yet; it was last reached at 10.0.0.9"},
 		{"left", func(h []facts.InventoryHost) []facts.InventoryHost {
 			return append(h, facts.InventoryHost{Name: "old", Address: "10.0.0.9", Left: true})
 		},
-			"old, which was at 10.0.0.9, left the cluster without having been reset"},
+			"old, last at 10.0.0.9, was removed from the cluster but not reset"},
 	} {
 		if got := strings.Join(Differences(spec, facts.Inventory{Hosts: c.change(slices.Clone(same))}),
 			"\n"); got != c.want {
@@ -78,14 +78,15 @@ addons: {coreDNS: {corefile: Corefile}}
 		got = append(got, n.Field+" "+n.Path+": "+n.Lost)
 	}
 	want := []string{
-		"ssh.key keys/id: the private key that c1 is logged in to with: put yours there. A changed path is shown by " +
-			"plan, and remembered by apply",
-		"registries[0].ca ca.pem: all hosts have it as /etc/containerd/certs.d/registry.example.com/authorities.pem",
+		"ssh.key keys/id: the private key for logging in to c1: put your key there. If you change the path, " +
+			"plan shows the change and apply stores it",
+		"registries[0].ca ca.pem: all hosts have a copy at " +
+			"/etc/containerd/certs.d/registry.example.com/authorities.pem",
 		"registries[0].credentials.passwordFile password: the password of puller at registry.example.com",
-		"files[0].source motd: all hosts have it as /etc/motd",
-		"files[1].source gpu: hosts with the role worker have it as /etc/gpu",
-		"audit.policy audit.yaml: control planes have it as /etc/kubernetes/audit-policy.yaml",
-		"addons.coreDNS.corefile Corefile: the ConfigMap kube-system/coredns has it",
+		"files[0].source motd: all hosts have a copy at /etc/motd",
+		"files[1].source gpu: hosts with the role worker have a copy at /etc/gpu",
+		"audit.policy audit.yaml: control planes have a copy at /etc/kubernetes/audit-policy.yaml",
+		"addons.coreDNS.corefile Corefile: the ConfigMap kube-system/coredns has a copy",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
@@ -107,10 +108,10 @@ func TestWhoRemembersNoClusterFile(t *testing.T) {
 		want    string
 	}{
 		{plane, "x", ""},
-		{facts.Host{}, "", "c1 belongs to no cluster of Kubewright"},
-		{member, "", "c1 is of the cluster called x and no control plane of it"},
+		{facts.Host{}, "", "c1 does not belong to a Kubewright cluster"},
+		{member, "", "c1 belongs to cluster called x but is not a control plane"},
 		{plane, "",
-			"Name another control plane, or write the file again; its hosts are c1 at 10.0.0.1 (control-plane)"},
+			"Name another control plane, or write the file again with these hosts: c1 at 10.0.0.1 (control-plane)"},
 	} {
 		err := checkStoredFile("c1", c.host, []byte(c.content), false)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

@@ -138,7 +138,7 @@ func TestRecoverEtcd(t *testing.T) {
 
 	_, err = recovers(nil)
 	if err == nil || !strings.Contains(err.Error(), "c1: ") ||
-		!strings.Contains(err.Error(), "run the command again, before anything else") {
+		!strings.Contains(err.Error(), "run the same command again before anything else") {
 		t.Errorf("%v", err)
 	}
 	aside, _ := l.machines["c2"].Env(nil).Files.List("/var/lib/etcd")
@@ -156,7 +156,7 @@ func TestRecoverEtcd(t *testing.T) {
 	l.etcd["c1"] = facts.Etcd{Data: true, Log: true, ID: "c1", Quorum: true,
 		Members: []facts.EtcdMember{{ID: "c1", Name: "c1"}}, InitialCluster: "c1=https://10.0.0.1:2380"}
 	r, err = recovers(nil)
-	if err == nil || !r.Again || !strings.Contains(err.Error(), "may still forget others") {
+	if err == nil || !r.Again || !strings.Contains(err.Error(), "may still drop all other members") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if m := l.content(t, "c1", etcdManifest); m == "" || strings.Contains(m, "force-new-cluster") {
@@ -164,7 +164,7 @@ func TestRecoverEtcd(t *testing.T) {
 	}
 
 	l.etcd["c2"] = facts.Etcd{ID: "c2", Quorum: true}
-	if _, err := recovers(nil); err == nil || !strings.Contains(err.Error(), "there is nothing to recover") {
+	if _, err := recovers(nil); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("with a quorum: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		unreachable = r.Unreachable
 		return nil
 	})
-	if err == nil || !strings.Contains(err.Error(), "run the command again") ||
+	if err == nil || !strings.Contains(err.Error(), "run the same command again") ||
 		!slices.Equal(unreachable, []string{"c2", "c3"}) || !strings.Contains(l.content(t, "c1", etcdManifest),
 		"force-new-cluster") {
 		t.Errorf("%q, %v", unreachable, err)

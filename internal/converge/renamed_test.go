@@ -33,11 +33,11 @@ func TestRenamed(t *testing.T) {
 		{"a clone", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4, w9 9 m4", nil, ""},
 		{"an unreachable host", "c1 1 m1, c2 2 m2, w1 3 m3, w9 4 -", nil, ""},
 		{"a control plane", "c1 1 m1, c9 2 m2, w1 3 m3, w2 4 m4", map[string]string{"c9": "c2"}, ""},
-		{"the only control plane", "c9 2 m2, w1 3 m3, w2 4 m4", map[string]string{"c9": "c2"}, "c2 cannot be called " +
-			"c9 from now on: it leaves the cluster and joins it again for that, and no other host has the role " +
+		{"the only control plane", "c9 2 m2, w1 3 m3, w2 4 m4", map[string]string{"c9": "c2"}, "cannot rename " +
+			"c2 to c9: a renamed host leaves the cluster and rejoins, and no other host would have the role " +
 			"control-plane"},
 		{"names that were swapped", "c1 1 m1, c2 2 m2, w2 3 m3, w1 4 m4", map[string]string{"w1": "w2", "w2": "w1"},
-			"w1 cannot be called w2 from now on: another host of the cluster file has its old name"},
+			"cannot rename w1 to w2: another host in the cluster file uses the old name"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := &v1alpha1.Cluster{}

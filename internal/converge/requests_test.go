@@ -13,7 +13,7 @@ func TestWhyRequestsArePending(t *testing.T) {
 		"10.0.0.22":     {"belongs to w2. Do not approve"},
 		"W2.example.":   {"belongs to w2. Do not approve"},
 		"10.96.0.1":     {"belongs to the API. Do not approve"},
-		"*.default.svc": {"no host name. Do not approve"},
+		"*.default.svc": {"not a valid host name. Do not approve"},
 	} {
 		w := newWorld(t)
 		w.cluster.Hosts[4].KubeletSANs = []string{"w2.example"}

@@ -82,7 +82,7 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.connectDeparting(ctx); err != nil { // hosts that were removed from the cluster file may still have members
+	if err := s.connectDeparting(ctx); err != nil { // departing hosts may still have etcd members
 		return err
 	}
 	a, err := s.openBackup(ctx, file, keys)

@@ -41,7 +41,8 @@ func TestClosure(t *testing.T) {
 		return s
 	}
 	var names []string
-	for _, s := range withPrerequisites([]plan.Step{step("a"), step("b", "a"), step("addon", "api"), step("api", "b", "c"),
+	for _, s := range withPrerequisites([]plan.Step{step("a"), step("b", "a"), step("addon", "api"),
+		step("api", "b", "c"),
 		step("c", "a")}, []plan.StepID{{Host: "m1", Name: "api"}}) {
 		if names = append(names, s.Name); s.Group != "" {
 			t.Errorf("%s is still in group %s", s.Name, s.Group)
@@ -61,7 +62,7 @@ func TestInterruptedRestore(t *testing.T) {
 	w.stopAPI()
 	s := w.look()
 	if s.Healthy || len(s.Findings) != 1 ||
-		!strings.Contains(s.Findings[0].Message, "from the backup prod-1 was interrupted") {
+		!strings.Contains(s.Findings[0].Message, "from backup prod-1 was interrupted") {
 		t.Errorf("got findings %+v", s.Findings)
 	}
 }

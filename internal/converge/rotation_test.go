@@ -267,12 +267,14 @@ func TestHowFarRotationsGo(t *testing.T) {
 		ends, says               string
 	}{
 		{"a new cluster begins at its generation", allOf(4), allOf(4), "", rotation.Etcd, "4 done", "[]"},
-		{"an old file", allOf(4), "encryption: {provider: none}", "", rotation.Encryption, "4 done", "never go back"},
-		{"a control plane is off", "", allOf(2), "cp3", rotation.Etcd, "1 done", "do not answer: cp3"},
-		{"a worker is off", "", second, "w1", rotation.Kubernetes, "2 issued", "do not answer: w1"},
-		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued", "word of who uses the old one"},
+		{"an old file", allOf(4), "encryption: {provider: none}", "", rotation.Encryption, "4 done",
+			"never rolled back"},
+		{"a control plane is off", "", allOf(2), "cp3", rotation.Etcd, "1 done", "unreachable hosts: cp3"},
+		{"a worker is off", "", second, "w1", rotation.Kubernetes, "2 issued", "unreachable hosts: w1"},
+		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued",
+			"could not report users of the old key"},
 		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done", "[]"},
-		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "is refused"},
+		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "will not be changed"},
 		{"encryption is enabled", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
 		{"more resources", "", "encryption: {resources: ['*.']}", "", rotation.Encryption, "1 done *.", "[]"},
 		{"fewer", "", "encryption: {resources: [pods]}", "", rotation.Encryption, "1 done", "stored unencrypted"},
@@ -306,7 +308,7 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 			strings.NewReader(byHand)))
 	}
 	for file, says := range map[string]string{"{generation: 2}": "[]", "{generation: 2, provider: none}": "[]",
-		"{generation: 3}": "written by hand"} {
+		"{generation: 3}": "edited manually"} {
 		k.wants("encryption: " + file)
 		hosts, _ := k.look()
 		if k.round(nil) || !strings.Contains(k.findings, says) || !encrypts(k.cluster, hosts, k.state(), nil) {

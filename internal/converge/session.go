@@ -546,8 +546,8 @@ func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
 	return &IncompleteError{p, last, s.canRollBack}
 }
 
-// hasPermanentFailure reports whether a step failed in a way that another round would only repeat. Another host can take over the
-// cluster-wide steps of a lost one, and the repairs of this round may make a refused outage safe.
+// hasPermanentFailure reports whether a step failed in a way that another round would only repeat. Another host can
+// take over the cluster-wide steps of a lost one, and the repairs of this round may make a refused outage safe.
 func hasPermanentFailure(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
 		_, lost := errors.AsType[*agent.LostError](f.Err)

@@ -133,7 +133,8 @@ func TestNoProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, want := range []string{"c2: its disk is old. Buy one",
-			"c0: broken: sysctl none: this kernel has no none", "not begun, because c0 broken failed: c1 next"} {
+			"c0: broken: sysctl none: this kernel has no parameter none",
+			`not started because step "broken" failed on c0: c1 next`} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%v\nwant %q in it", err, want)
 			}
@@ -227,7 +228,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := s.Lock(ctx); err == nil ||
-			!strings.Contains(err.Error(), "another run holds the lock of c0: somebody on somewhere") {
+			!strings.Contains(err.Error(), "another run holds the lock on c0: somebody on somewhere") {
 			t.Errorf("%v", err)
 		} else if busy, ok := errors.AsType[*run.BusyError](err); !ok || busy.Holder.Run != "holder" {
 			t.Errorf("%v", err)
@@ -279,7 +280,7 @@ func TestLeftHost(t *testing.T) {
 		defer s.Close()
 		p, err := s.Plan(context.Background())
 		if err != nil || !p.Empty() || !slices.ContainsFunc(p.Problems, func(q plan.Finding) bool {
-			return strings.Contains(q.Message, left+" is not in the cluster file any more")
+			return strings.Contains(q.Message, left+" is no longer in the cluster file")
 		}) {
 			t.Errorf("%+v, %v", p, err)
 		}
@@ -287,7 +288,7 @@ func TestLeftHost(t *testing.T) {
 			t.Errorf("%s is not among %q", left, s.ResettableHosts())
 		}
 		if err := s.Reset(context.Background(), []string{"nobody"}); err == nil ||
-			!strings.Contains(err.Error(), "there is no host nobody") {
+			!strings.Contains(err.Error(), "unknown host nobody") {
 			t.Errorf("%v", err)
 		}
 		if err := s.Reset(context.Background(), []string{left}); err != nil {
@@ -325,8 +326,8 @@ func TestForce(t *testing.T) {
 				f.leave(name)
 			}
 		}
-		const message, loss = "(0 of 3 control planes, 3 of 3 workers): most likely it is not the right file",
-			"what the cluster stored on these hosts is gone"
+		const message, loss = "(0 of 3 control planes, 3 of 3 workers): it is probably the wrong file",
+			"the cluster's data on these hosts is deleted"
 		rounds := 0
 		leaves := func(w converge.Input) (steps []plan.Step, problems []plan.Finding) {
 			if rounds++; rounds > 1 {
@@ -395,13 +396,13 @@ func TestForeignHostIsNotReset(t *testing.T) {
 		f.hosts[w].must(f.hosts[w].machine.Env(nil).Files.Write(files.IdentityPath, resource.Attributes{},
 			strings.NewReader(foreign)))
 		err := f.operator("a").apply(context.Background(), 1)
-		if err == nil || !strings.Contains(err.Error(), w+": it belongs to another cluster, theirs (other)") {
+		if err == nil || !strings.Contains(err.Error(), w+": the host belongs to another cluster, theirs (other)") {
 			t.Errorf("%v", err)
 		}
 		before := f.hosts[w].state()
 		err = f.operator("b").reset(context.Background())
 		if err == nil || !strings.Contains(err.Error(),
-			w+" belongs to another cluster, theirs (other), and is left as it is") ||
+			w+" was not reset: it belongs to another cluster, theirs (other)") ||
 			len(before) != len(f.hosts[w].state()) {
 			t.Errorf("%v", err)
 		}
@@ -572,7 +573,8 @@ func TestForget(t *testing.T) {
 		var h listener
 		s := h.open(t, f.operator("b"))
 		if err := s.Reset(context.Background(), []string{left}); err == nil ||
-			!strings.Contains(err.Error(), "is not the "+left+" that left") || !maps.Equal(before, other.state()) {
+			!strings.Contains(err.Error(), "is not the "+left+" that was removed") || !maps.Equal(before,
+			other.state()) {
 			t.Errorf("another machine: %v", err)
 		}
 		s.Close()
@@ -580,13 +582,14 @@ func TestForget(t *testing.T) {
 		old.die()
 		s = h.open(t, f.operator("c"))
 		if err := s.Reset(context.Background(), []string{left}); err == nil ||
-			strings.Contains(err.Error(), "the agent was lost") || !strings.Contains(err.Error(), "no route to host") {
+			strings.Contains(err.Error(), "lost the connection to the agent") || !strings.Contains(err.Error(),
+			"no route to host") {
 			t.Errorf("a dead host: %v", err)
 		}
 		s.Close()
 		s = h.open(t, f.operator("d"))
 		if err := s.Forget(context.Background(), []string{"c0"}); err == nil ||
-			!strings.Contains(err.Error(), "c0 is not among the hosts that left") {
+			!strings.Contains(err.Error(), "cannot forget c0") {
 			t.Errorf("a host in the file: %v", err)
 		}
 		if err := s.Forget(context.Background(), []string{left}); err != nil {
@@ -649,7 +652,7 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 		s := h.open(t, f.operator("a"))
 		err := s.Apply(context.Background(), func(*plan.Plan) error { return nil })
 		s.Close()
-		if err == nil || strings.Contains(err.Error(), "the agent was lost") ||
+		if err == nil || strings.Contains(err.Error(), "lost the connection to the agent") ||
 			!strings.Contains(err.Error(), dead+": no route to host") {
 			t.Errorf("%v", err)
 		}
@@ -667,7 +670,7 @@ func TestLogOfDeadHost(t *testing.T) {
 		says     string
 	}{
 		{"never reachable", false, "c0: no route to host"},
-		{"reachable at first", true, "c0: the agent was lost: "},
+		{"reachable at first", true, "c0: lost the connection to the agent: "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			calm(t, func(f *simFleet) {
@@ -703,7 +706,7 @@ func TestResetWithoutMostCoreHosts(t *testing.T) {
 		f.hosts["c0"].die()
 		f.hosts["c1"].die()
 		if err := f.operator("a").reset(context.Background()); err == nil ||
-			!strings.Contains(err.Error(), "take the ones that are gone for good out of the cluster file") {
+			!strings.Contains(err.Error(), "remove the permanently lost ones from the cluster file") {
 			t.Errorf("%v", err)
 		}
 	})
@@ -832,7 +835,7 @@ func TestLostLocks(t *testing.T) {
 				if !taken && err != nil {
 					t.Error(err)
 				}
-				if taken && (err == nil || !strings.Contains(err.Error(), "another run holds the lock of c0") ||
+				if taken && (err == nil || !strings.Contains(err.Error(), "another run holds the lock on c0") ||
 					n > 0) {
 					t.Errorf("after %d writes: %v", n, err)
 				}

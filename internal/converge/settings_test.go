@@ -279,7 +279,8 @@ func TestCalicoOnTheWay(t *testing.T) {
 			upgrades++
 			w.Cluster.Network.Policy = true
 			_, problems := Standard(everything())(w)
-			if got := fmt.Sprint(blocking(problems)); !strings.Contains(got, c.Ahead.Kubernetes+" has no Calico") {
+			if got := fmt.Sprint(blocking(problems)); !strings.Contains(got,
+				c.Ahead.Kubernetes+" does not contain Calico") {
 				t.Errorf("%s: %s", name, got)
 			}
 		}

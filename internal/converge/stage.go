@@ -59,7 +59,8 @@ func (w Input) servers() []server {
 // stage returns the next stage on the way to the wanted bundle, and findings about the upgrade.
 func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
-	other := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes || s.effectiveMinor != to })
+	other := slices.IndexFunc(servers,
+		func(s server) bool { return s.version != wanted.Kubernetes || s.effectiveMinor != to })
 	if other < 0 {
 		return last, nil
 	}
@@ -96,7 +97,8 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 					"To roll back, set kubernetesVersion: %s and apply",
 				from.version, wanted.Kubernetes, from.version)}}
 	}
-	now, problems := w.minorStage(wanted, servers, reached.effectiveMinor, minor(programs.version) > reached.effectiveMinor)
+	now, problems := w.minorStage(wanted, servers, reached.effectiveMinor,
+		minor(programs.version) > reached.effectiveMinor)
 	via, lacks := w.intermediateBundles(wanted)
 	if lacks != nil {
 		return last, lacks

@@ -45,7 +45,8 @@ func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {
 		w.withStaleData(member)
 		findings := w.look().Findings
 		suggests := slices.ContainsFunc(findings, func(f plan.Finding) bool {
-			return strings.HasPrefix(f.Remedy, `"kubewright apply"`)
+			return strings.HasPrefix(f.Remedy, `"kubewright apply"`) ||
+				strings.HasPrefix(f.Remedy, `Run "kubewright apply"`)
 		})
 		if findings[0].Kind != plan.KindStaleData || suggests != want {
 			t.Errorf("with the data of %s: got %v; want apply to be suggested: %t", member, findings, want)

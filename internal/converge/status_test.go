@@ -127,7 +127,8 @@ func (w *world) stopAPI() {
 		w.hosts[name] = f
 	}
 	w.probes = podProbes{why: "no API server is ready"}
-	w.apiHost, w.noAPI = "", "no API server is available: "+strings.Join(notReadyReasons(w.cluster, w.hosts, w.missing), "; ")
+	w.apiHost, w.noAPI = "",
+		"no API server is available: "+strings.Join(notReadyReasons(w.cluster, w.hosts, w.missing), "; ")
 }
 
 func (w *world) look() Status {
@@ -259,7 +260,7 @@ func TestSecondManifests(t *testing.T) {
 		ours           bool
 		severe, remedy string
 	}{
-		{true, string(plan.SeverityError), "\"kubewright apply\" sets it aside outside that directory"},
+		{true, string(plan.SeverityError), "Run \"kubewright apply\" to move it out of that directory"},
 		{false, string(plan.SeverityWarning), "Move it out of that directory"},
 	} {
 		w := newWorld(t)
@@ -288,7 +289,7 @@ func TestEtcdText(t *testing.T) {
 			m := w.members["cp1"]
 			m.Leader = ""
 			w.members["cp1"] = m
-		}, "no quorum: 0 of 3 members are healthy; 2 healthy ones are needed"},
+		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
 		// The other two may have a quorum with each other.
 		{func(w *world) {
 			w.makeUnreachable("cp2")
@@ -296,7 +297,7 @@ func TestEtcdText(t *testing.T) {
 			m := w.members["cp1"]
 			m.Leader = ""
 			w.members["cp1"] = m
-		}, "quorum unknown: 0 of 3 members are healthy, 2 unknown; 2 healthy ones are needed"},
+		}, "quorum unknown: 0 of 3 members are healthy, 2 unknown; a quorum needs 2"},
 		// A learner does not count.
 		{func(w *world) {
 			for name, m := range w.members {
@@ -313,7 +314,7 @@ func TestEtcdText(t *testing.T) {
 			m := w.members["cp3"]
 			m.Learner, m.Members = true, nil
 			w.members["cp3"] = m
-		}, "no quorum: 0 of 3 members are healthy; 2 healthy ones are needed"},
+		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
 	} {
 		w := newWorld(t)
 		c.breaks(w)
@@ -341,7 +342,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	}
 	for _, want := range []string{"the connection to the host was lost: the agent was lost: reset",
 		"the state of kube-scheduler is unknown: the runtime does not answer",
-		"the state of its etcd member is unknown: no certificate", "its certificates cannot be read: a disk hangs"} {
+		"the state of the etcd member is unknown: no certificate", "cannot read the certificates: a disk hangs"} {
 		found := false
 		for _, f := range s.Findings {
 			found = found || f.Severity == plan.SeverityError && f.Message == want

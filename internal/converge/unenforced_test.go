@@ -9,7 +9,7 @@ import (
 func TestUnenforcedPolicies(t *testing.T) {
 	w := newWorld(t)
 	w.probes.targets.Policies = []string{"a/p"}
-	w.findsOnly(t, true, "nothing enforces the cluster's NetworkPolicies")
+	w.findsOnly(t, true, "NetworkPolicies, such as a/p, are not enforced")
 	w.cluster.Network.Plugin = v1alpha1.NoPlugin
 	w.findsOnly(t, true)
 }

@@ -57,7 +57,8 @@ func TestBadSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.write(t, filepath.Join(o.dir, "Corefile"), ".:53 {\n    errors\n    nosuch\n}\n")
-	if r := o.run(t, "apply", "--yes"); r.code != 0 || strings.Contains(r.stdout+r.stderr, "checking that it stays healthy") {
+	if r := o.run(t, "apply", "--yes"); r.code != 0 ||
+		strings.Contains(r.stdout+r.stderr, "checking that it stays healthy") {
 		t.Fatalf("for a new cluster, apply exits with %d, or waits for stability although nothing was disrupted:\n%s%s", r.code,
 			r.stdout, r.stderr)
 	}
