@@ -20,16 +20,16 @@ network: {%s}
 func TestCalicoRefusals(t *testing.T) {
 	const ipv6 = `podRanges: ["fd00:1::/56"], serviceRanges: ["fd00:2::/112"], `
 	for network, says := range map[string]string{
-		"plugin: none, policy: true":                           "for your own plugin",
+		"plugin: none, policy: true":                           "your own plugin must enforce",
 		"plugin: calico, policy: false":                        "always enforces",
 		"calico: {typha: 1}":                                   "network.plugin is flannel",
-		"policy: true, calico: {blockSize: 26}":                "only enforces policies",
+		"policy: true, calico: {blockSize: 26}":                "only enforces NetworkPolicies",
 		"plugin: calico, flannel: {port: 1}":                   "network.plugin is calico",
 		"plugin: calico, calico: {encapsulation: VXLANCross}":  "vxlan-cross-subnet",
 		"plugin: calico, calico: {blockSize: 19}":              "20 to 32",
-		"plugin: calico, calico: {blockSize: 20}":              "no /20 for each of 17 nodes",
+		"plugin: calico, calico: {blockSize: 20}":              "too small to give a /20 block to each of 17 nodes",
 		"plugin: calico, calico: {typha: 18}":                  "1 to 17",
-		ipv6 + "plugin: calico, calico: {encapsulation: ipip}": "no IPv6",
+		ipv6 + "plugin: calico, calico: {encapsulation: ipip}": "does not support IPv6",
 	} {
 		if _, err := withNodes(17, network); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v; want %q", network, err, says)

@@ -9,7 +9,7 @@ const (
 // SignerPort is the port on which control plane nodes sign renewed certificates for etcd and registry hosts.
 const SignerPort = 10270
 
-// Cluster is a cluster file.
+// Cluster is the top level of a cluster file, which describes the desired state of one cluster.
 type Cluster struct {
 	// APIVersion is the format of this file: always kubewright.dev/v1alpha1.
 	APIVersion string `json:"apiVersion"`

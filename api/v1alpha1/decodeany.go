@@ -66,7 +66,8 @@ func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int) map[strin
 	for _, k := range keys {
 		if len(k.Value) == 0 || len(k.Value) > maxAnyKey {
 			d.positions[field] = position{k.Line, k.Column}
-			d.reject(field, fmt.Sprintf("keys of 1 to %d characters", maxAnyKey), "a key has %d characters", len(k.Value))
+			d.reject(field, fmt.Sprintf("keys of 1 to %d characters", maxAnyKey),
+				"a key has %d characters", len(k.Value))
 			continue
 		}
 		if value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1); value != nil {

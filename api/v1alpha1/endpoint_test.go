@@ -24,8 +24,8 @@ func TestEndpoint(t *testing.T) {
 		"{kind: local, local: true}": nil,
 		"{kind: floating}":           {line + `18: endpoint.kind: "floating" is invalid`},
 		"{address: 10.0.0.10, port: 443}": {
-			line + "21: endpoint.address: the kind local has none",
-			line + "38: endpoint.port: the kind local has none"},
+			line + "21: endpoint.address: this field does not apply to kind local",
+			line + "38: endpoint.port: this field does not apply to kind local"},
 
 		"{kind: external, address: 10.0.0.10}":                                          nil,
 		`{kind: external, address: "fd00::10"}`:                                         nil,
@@ -35,9 +35,9 @@ func TestEndpoint(t *testing.T) {
 		"{kind: external, address: api.example.com, name: api.a.internal, local: true}": nil,
 		"{kind: external}": {line +
 			"11: endpoint.address: it is missing; expected an IP address or a DNS name"},
-		"{kind: external, address: 10.0.0.11}":      {line + "37: endpoint.address: 10.0.0.11 is that of cp1"},
-		"{kind: external, address: 10.0.0.21}":      {line + "37: endpoint.address: 10.0.0.21 is that of w1"},
-		"{kind: external, address: w1.example}":     {line + "37: endpoint.address: w1.example is a host"},
+		"{kind: external, address: 10.0.0.11}":      {line + "37: endpoint.address: 10.0.0.11 is the address of host cp1"},
+		"{kind: external, address: 10.0.0.21}":      {line + "37: endpoint.address: 10.0.0.21 is the address of host w1"},
+		"{kind: external, address: w1.example}":     {line + "37: endpoint.address: w1.example is a single host"},
 		"{kind: external, address: 127.0.0.1}":      {line + `37: endpoint.address: "127.0.0.1" is invalid`},
 		"{kind: external, address: 10.0.0.256}":     {line + `37: endpoint.address: "10.0.0.256" is invalid`},
 		"{kind: external, address: balancer}":       {line + `37: endpoint.address: "balancer" is invalid`},
@@ -48,12 +48,12 @@ func TestEndpoint(t *testing.T) {
 		"{kind: external, address: a.b, port: 70000}": {line +
 			"48: endpoint.port: 70000 is invalid; expected 1 to 65535"},
 		"{kind: external, address: a.b, port: 443}": {line +
-			"48: endpoint.port: 443 is not the port of API servers, 6443, and nodes use one name and one port for " +
-			"the API"},
+			"48: endpoint.port: 443 differs from the API server port 6443, but all nodes use the same name and " +
+			"port for the API"},
 		"{kind: external, address: a.b, name: api.a.internal}": {
 			line +
-				"48: endpoint.name: workers find api.a.internal in /etc/hosts, which leads to IP addresses, and " +
-				"endpoint.address is the name a.b; expected the same"},
+				"48: endpoint.name: workers resolve api.a.internal through /etc/hosts, which needs an IP address, " +
+				"but endpoint.address is the DNS name a.b; expected the same"},
 
 		"{kind: keepalived, address: 10.0.0.10}":              nil,
 		"{kind: keepalived, address: 10.0.0.10, local: true}": nil,
@@ -66,13 +66,13 @@ func TestEndpoint(t *testing.T) {
 		"{kind: keepalived, address: a.example.com}": {line +
 			`39: endpoint.address: "a.example.com" is invalid; expected an unused IP address`},
 		"{kind: keepalived, address: 10.0.0.21}": {line +
-			"39: endpoint.address: 10.0.0.21 is that of w1"},
+			"39: endpoint.address: 10.0.0.21 is the address of host w1"},
 		"{kind: keepalived, address: 10.244.1.1}": {line +
 			"39: endpoint.address: 10.244.1.1 is within 10.244.0.0/16"},
 		"{kind: keepalived, address: 10.96.1.1}": {line +
 			"39: endpoint.address: 10.96.1.1 is within 10.96.0.0/16"},
 		"{kind: keepalived, address: 10.0.0.10, port: 443}": {line +
-			"56: endpoint.port: the address has the port of API servers"},
+			"56: endpoint.port: the virtual IP always uses the API server port"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: loadbalancer}}": {line +
 			"69: endpoint.keepalived.role: no host has the role loadbalancer"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: worker}}": {line +
@@ -80,8 +80,8 @@ func TestEndpoint(t *testing.T) {
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {routerID: 256, interval: 1s, balancerPort: 6443}}": {
 			line + "73: endpoint.keepalived.routerID: 256 is invalid; expected 1 to 255",
 			line +
-				`88: endpoint.keepalived.interval: "1s" is invalid; expected hundredths of a second, 100ms to 990ms`,
-			line + "106: endpoint.keepalived.balancerPort: 6443 is that of API servers"},
+				`88: endpoint.keepalived.interval: "1s" is invalid; expected a multiple of 10ms, from 100ms to 990ms`,
+			line + "106: endpoint.keepalived.balancerPort: port 6443 is used by API servers"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {interval: 333ms, priorities: {cp1: 255, w1: 10}}}": {
 			line + `73: endpoint.keepalived.interval: "333ms" is invalid`,
 			line + "98: endpoint.keepalived.priorities.cp1: 255 is invalid; expected 1 to 254",
@@ -89,11 +89,11 @@ func TestEndpoint(t *testing.T) {
 				`107: endpoint.keepalived.priorities.w1: there is no such host "w1"; expected the name of a host with the role control-plane`},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {port: 16443, credentials: {username: " +
 			"'a:b'}}}}": {
-			line + "82: endpoint.keepalived.statistics.port: 16443 is that of load balancers",
-			line + "102: endpoint.keepalived.statistics.credentials: it has 0 of them",
+			line + "82: endpoint.keepalived.statistics.port: port 16443 is used by load balancers",
+			line + "102: endpoint.keepalived.statistics.credentials: 0 password sources are set",
 			line + `113: endpoint.keepalived.statistics.credentials.username: "…" is invalid`},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {port: 9001}}}": {
-			line + "75: endpoint.keepalived.statistics.credentials: it has 0 of them",
+			line + "75: endpoint.keepalived.statistics.credentials: 0 password sources are set",
 			line + "75: endpoint.keepalived.statistics.credentials.username: it is missing; expected a user name"},
 		"{keepalived: {preempt: true}}": {line +
 			"24: endpoint.keepalived: the kind local has no virtual IP; expected endpoint.kind: keepalived"},
@@ -127,13 +127,13 @@ func TestLoadBalancers(t *testing.T) {
 	for endpoint, want := range map[string]string{
 		"{kind: keepalived, address: 10.0.0.10}":                                       "",
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {priorities: {lb1: 200}}}": "",
-		"{}": "7:42: hosts[2].roles: lb1 has the role loadbalancer, and with an " +
-			"endpoint of kind local such a host has nothing to do",
-		"{kind: external, address: 10.0.0.10}": "7:42: hosts[2].roles: lb1 has the role loadbalancer, and with an " +
-			"endpoint of kind external such a host has nothing to do",
-		"{kind: keepalived, address: 10.0.0.31}": "8:39: endpoint.address: 10.0.0.31 is that of lb1",
-		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: control-plane}}": "7:42: hosts[2].roles: it has " +
-			"the role loadbalancer, and the VIP is for hosts with the role control-plane",
+		"{}": "7:42: hosts[2].roles: lb1 has the role loadbalancer, which is " +
+			"unused with endpoint kind local",
+		"{kind: external, address: 10.0.0.10}": "7:42: hosts[2].roles: lb1 has the role loadbalancer, which is " +
+			"unused with endpoint kind external",
+		"{kind: keepalived, address: 10.0.0.31}": "8:39: endpoint.address: 10.0.0.31 is the address of host lb1",
+		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: control-plane}}": "7:42: hosts[2].roles: this " +
+			"host has the role loadbalancer, but the VIP runs on hosts with the role control-plane",
 	} {
 		_, err := Parse("cluster.yaml", []byte(endpointHosts+lb+"endpoint: "+endpoint+"\n"))
 		if said := fmt.Sprint(err); (err == nil) != (want == "") || err != nil &&

@@ -11,8 +11,8 @@ func TestEnforceNodeAllocatable(t *testing.T) {
 		{"[pods, kube-reserved], kubeReserved: {memory: 2Gi}", "<nil>"},
 		{"[pods], config: {reservedSystemCPUs: '0'}", "<nil>"},
 		{"[pod]", `[0]: "pod" is invalid`},
-		{"[pods, kube-reserved]", "[1]: nothing is reserved; expected amounts in kubelet.kubeReserved"},
-		{"[system-reserved-compressible]", "expected amounts in kubelet.systemReserved"},
+		{"[pods, kube-reserved]", "[1]: nothing is reserved; expected reservations in kubelet.kubeReserved"},
+		{"[system-reserved-compressible]", "expected reservations in kubelet.systemReserved"},
 		{"[kube-reserved, kube-reserved-compressible], kubeReserved: {cpu: 1m}", "kube-reserved is given twice"},
 		{"[kube-reserved], kubeReserved: {cpu: 1m}, config: {kubeReservedCgroup: /a}", "Cgroup: it conflicts"},
 	} {

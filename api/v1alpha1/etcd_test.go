@@ -20,18 +20,18 @@ func TestEtcd(t *testing.T) {
 			line + "20: etcd.clientPort: 80 is invalid; expected 1024 to 65535",
 			line + "34: etcd.peerPort: 70000 is invalid; expected 1024 to 65535"},
 		"etcd: {clientPort: 4001, peerPort: 4001}": {line +
-			"36: etcd.peerPort: 4001 is that of etcd, for clients; expected another port"},
+			"36: etcd.peerPort: port 4001 is used by etcd client traffic; expected another port"},
 		"etcd: {clientPort: 2380}": {line +
-			"20: etcd.clientPort: 2380 is that of etcd, for its members"},
+			"20: etcd.clientPort: port 2380 is used by etcd peer traffic"},
 		"etcd: {clientPort: 2381}": {line +
-			"20: etcd.clientPort: 2381 is that of etcd, for its health"},
+			"20: etcd.clientPort: port 2381 is used by the etcd health endpoint"},
 		"etcd: {clientPort: 6443}": {line +
-			"20: etcd.clientPort: 6443 is that of API servers"},
-		"etcd: {peerPort: 10250}": {line + "18: etcd.peerPort: 10250 is that of the kubelet"},
+			"20: etcd.clientPort: port 6443 is used by API servers"},
+		"etcd: {peerPort: 10250}": {line + "18: etcd.peerPort: port 10250 is used by the kubelet"},
 		"etcd: {peerPort: 30001}": {line +
-			"18: etcd.peerPort: 30001 is one that Services may get"},
+			"18: etcd.peerPort: port 30001 is in the NodePort range"},
 		"apiServer: {port: 2379}": {line +
-			"19: apiServer.port: 2379 is that of etcd, for clients"},
+			"19: apiServer.port: port 2379 is used by etcd client traffic"},
 		"apiServer: {port: 2379}\netcd: {clientPort: 4001}":                                       nil,
 		"etcd: {events: {hosts: [cp1]}}":                                                          nil,
 		"etcd: {events: {hosts: [cp1], clientPort: 4001, peerPort: 4002, dataDir: /data/events}}": nil,
@@ -42,19 +42,19 @@ func TestEtcd(t *testing.T) {
 		"etcd: {events: {hosts: [cp1, cp1]}}": {line +
 			"30: etcd.events.hosts[1]: cp1 is given twice"},
 		"etcd: {events: {clientPort: 4001}}": {line +
-			"16: etcd.events: it does not say which hosts run its members"},
+			"16: etcd.events: no hosts are listed for the events cluster"},
 		"etcd: {events: {hosts: [cp1], clientPort: 2379}}": {line +
-			"43: etcd.events.clientPort: 2379 is that of etcd, for clients"},
+			"43: etcd.events.clientPort: port 2379 is used by etcd client traffic"},
 		"etcd: {events: {hosts: [cp1], dataDir: /var/lib/etcd}}": {line + "40: etcd.events.dataDir: "},
 		external:           nil,
 		external + " # ok": nil,
 		"etcd: {external: {endpoints: ['https://a:2379', 'https://[fd00::1]:4001'], ca: a, certificate: b, key: c, " +
 			"prefix: /of/this-one}}": nil,
 		"etcd: {external: {endpoints: []}}": {line +
-			"18: etcd.external: it does not say where the etcd is; expected etcd.external.endpoints, or none of this"},
-		"etcd: {external: {prefix: /a}}": {line + "18: etcd.external: it does not say where the etcd is"},
+			"18: etcd.external: no endpoints are listed for the external etcd; expected etcd.external.endpoints, or remove this section"},
+		"etcd: {external: {prefix: /a}}": {line + "18: etcd.external: no endpoints are listed for the external etcd"},
 		"etcd: {external: {endpoints: [https://a:2379, 'https://a:2379']}}": {
-			line + "18: etcd.external.ca: it is missing; expected the file with the certificates of its CA",
+			line + "18: etcd.external.ca: it is missing; expected a file with etcd's CA certificates",
 			line + "18: etcd.external.certificate: it is missing", line + "18: etcd.external.key: it is missing",
 			line + "47: etcd.external.endpoints[1]: https://a:2379 is given twice",
 		},
@@ -62,17 +62,17 @@ func TestEtcd(t *testing.T) {
 			"'https://a', 'https://a:2379/x', '']}}": {
 			line + "58: etcd.external.prefix: \"registry/\" is invalid; expected a path such as /registry",
 			line +
-				"81: etcd.external.endpoints[0]: \"http://a:2379\" is invalid; expected where a member answers clients",
+				"81: etcd.external.endpoints[0]: \"http://a:2379\" is invalid; expected a client URL",
 			line + "98: etcd.external.endpoints[1]", line + "111: etcd.external.endpoints[2]",
 			line + "131: etcd.external.endpoints[3]: it is empty",
 		},
 		"etcd: {dataDir: /data/etcd, events: {hosts: [cp1]}, external: {endpoints: ['https://a:2379'], ca: a, " +
 			"certificate: b, key: c}}": {
-			line + "17: etcd.dataDir: it is for members on hosts of this file",
-			line + "37: etcd.events: API servers trust one CA for all etcd clusters",
+			line + "17: etcd.dataDir: this field does not apply to an external etcd",
+			line + "37: etcd.events: an events cluster cannot be combined with an external etcd",
 		},
 		"apiServer: {extraArgs: {etcd-servers-overrides: '/pods#https://a'}}": {line +
-			"49: apiServer.extraArgs.etcd-servers-overrides: Kubewright sets it itself: etcd.events has"},
+			"49: apiServer.extraArgs.etcd-servers-overrides: this setting is managed by Kubewright: use etcd.events"},
 	} {
 		_, err := Parse("cluster.yaml", []byte(endpointHosts+etcd+"\n"))
 		var said []string
@@ -112,7 +112,7 @@ etcd: {external: {endpoints: ['https://a:2379'], ca: a, certificate: b, key: c}}
 	}
 	_, err = Parse("cluster.yaml", []byte(strings.Replace(file, "2, roles: [control-plane", "2, roles: [etcd", 1)))
 	if err == nil || !strings.Contains(err.Error(),
-		"cluster.yaml:6:41: hosts[1].roles: cp2 would run a member, and etcd is external") {
+		"cluster.yaml:6:41: hosts[1].roles: cp2 has the role etcd, but etcd is external") {
 		t.Errorf("with an etcd host: got %v", err)
 	}
 }

@@ -13,7 +13,7 @@ func TestGenerations(t *testing.T) {
 		"{authorities: {kubernetes: {generation: 3, distrust: 2, forget: 1}}}": "<nil>",
 		"{authorities: {etcd: {generation: -1}}}":                              "etcd.generation",
 		"{authorities: {frontProxy: {forget: 1}}}":                             "an earlier generation",
-		"{authorities: {kubelet: {key: a.key}}}":                               "key of no certificate",
+		"{authorities: {kubelet: {key: a.key}}}":                               "a key is set without a certificate",
 		"{serviceAccounts: {generation: 2, distrust: 2}}":                      "an earlier generation",
 	} {
 		if _, err := Parse("cluster.yaml", []byte(begin+certificates)); !strings.Contains(fmt.Sprint(err), says) {

@@ -22,18 +22,18 @@ func TestNodeLocalDNS(t *testing.T) {
 		{small + at("dns"), `"dns" is invalid`},
 		{small + at("10.0.0.53"), "is invalid"},
 		{small + at("::ffff:169.254.20.10"), "is invalid"},
-		{small + at("169.254.169.254"), "reserved for metadata"},
+		{small + at("169.254.169.254"), "reserved for cloud metadata"},
 		{small + at("169.254.1.1"), "Calico"},
-		{small + at("fd00:3::1"), "Pods have no address of the family"},
+		{small + at("fd00:3::1"), "no Pod CIDR has the IP family"},
 		{ipv6 + at("fe80::1"), "is invalid"},
 		{ipv6 + at("fd00:3::1%lo"), "is invalid"},
 		{ipv6 + at("fd00:ec2::253"), "AWS"},
 		{ipv6 + at("fd00:2::a"), "Service CIDR"},
-		{ipv6 + at("fd00::11"), "is that of a"},
+		{ipv6 + at("fd00::11"), "is the address of host a"},
 		{on + "kubelet: {clusterDNS: [169.254.20.10]}", "adds its own address"},
 		{on + "kubelet: {clusterDNS: [10.96.0.3, 10.96.0.4, 10.96.0.5]}", "at most 2"},
-		{on + "etcd: {peerPort: 10273}", "etcd.peerPort: 10273 is that of addons.nodeLocalDNS"},
-		{small + "addons: {nodeLocalDNS: {enabled: true}, coreDNS: {upstream: [169.254.20.10]}}", "asks CoreDNS"},
+		{on + "etcd: {peerPort: 10273}", "etcd.peerPort: port 10273 is used by addons.nodeLocalDNS"},
+		{small + "addons: {nodeLocalDNS: {enabled: true}, coreDNS: {upstream: [169.254.20.10]}}", "forwards to CoreDNS"},
 	} {
 		parsed, err := Parse("cluster.yaml", []byte(c[0]))
 		got := fmt.Sprint(err)

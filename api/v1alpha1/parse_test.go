@@ -174,14 +174,14 @@ func TestAnyValues(t *testing.T) {
 		t.Errorf("got %#v, want %#v", c.Kubelet.Config, want)
 	}
 	for _, c := range []struct{ config, says string }{
-		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; expected names with values"},
+		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; expected a map"},
 		{"{a: &a {b: *a}}", "nested too deep"},
 		{strings.Repeat("{a: ", 20) + "1" + strings.Repeat("}", 20), "nested too deep"},
 		{
 			"{a: &a [1, 1, 1, 1, 1, 1, 1, 1, 1, 1], b: &b [*a, *a, *a, *a, *a, *a, *a, *a, *a, *a], c: &c [*b, *b, " +
 				"*b, *b, *b, *b, *b, *b, *b, *b], d: [*c, *c, *c, *c, *c, *c, *c, *c, *c, *c]}",
 			"too many values"},
-		{"{" + strings.Repeat("k", 254) + ": 1}", "kubelet.config: a name has 254; expected names of 1 to 253 characters"},
+		{"{" + strings.Repeat("k", 254) + ": 1}", "kubelet.config: a key has 254 characters; expected keys of 1 to 253 characters"},
 		{"{a: {x: 1, x: 2}}", "cluster.yaml:8:30: kubelet.config.a.x: it is given twice"},
 	} {
 		if _, err := Parse("cluster.yaml", []byte(small+"kubelet: {config: "+c.config+"}\n")); err == nil ||
@@ -241,7 +241,7 @@ func TestRangesOfHosts(t *testing.T) {
 - name: m1
 `, 1)))
 	if err == nil || !strings.Contains(err.Error(),
-		`hosts[0].internalAddresses[1]: "fd00::[8-9]" stands for 2 addresses; expected 3`) {
+		`hosts[0].internalAddresses[1]: "fd00::[8-9]" expands to 2 addresses; expected 3`) {
 		t.Fatalf("a range that is too short: %v", err)
 	}
 	c, err := Parse("cluster.yaml", []byte(strings.Replace(small, "- name: m1\n", `- name: worker[008-010]
@@ -280,11 +280,11 @@ func TestExpand(t *testing.T) {
 		{"fd00::fe-fd00::101", "fd00::fe", "fd00::101", 4, ""},
 		{"255.255.255.254-255.255.255.255", "255.255.255.254", "255.255.255.255", 2, ""},
 		{"w[3-1]", "", "", 0, "ends before"},
-		{"w[1-3", "", "", 0, "no range"},
-		{"w[1-3][1-3]", "", "", 0, "no range"},
+		{"w[1-3", "", "", 0, "not a valid range"},
+		{"w[1-3][1-3]", "", "", 0, "not a valid range"},
 		{"w[1-10001]", "w1", "", 0, "more than"},
 		{"w[1-99999999999999999999]", "", "", 0, "too large"},
-		{"10.0.0.1-fd00::1", "", "", 0, "one family"},
+		{"10.0.0.1-fd00::1", "", "", 0, "same IP family"},
 		{"10.0.0.0-10.255.255.255", "", "", 0, "more than"},
 		{"10.0.0.9-10.0.0.1", "", "", 0, "ends before"},
 	} {
@@ -436,8 +436,8 @@ func TestOpenFilesFitTheKernel(t *testing.T) {
 		{"sysctls: {fs.file-max: \"1\"}", ""},
 		{"{openFiles: 65536, sysctls: {fs.nr_open: \"65536\"}}", ""},
 		{"sysctls: {fs.nr_open: \"65536\"}",
-			"hostPreparation.sysctls.fs.nr_open: \"65536\" is less than processes may open; expected at least 1048576, as " +
-				"hostPreparation.openFiles is"},
+			"hostPreparation.sysctls.fs.nr_open: \"65536\" is below the open file limit; expected at least 1048576, " +
+				"the value of hostPreparation.openFiles"},
 		{"sysctls: {fs/nr_open: \"65536\"}", "expected at least 1048576"},
 		{"{openFiles: 65536, sysctls: {fs.nr_open: \"65535\"}}", "expected at least 65536"},
 		{"sysctls: {fs.nr_open: much}", "expected at least 1048576"},

@@ -17,12 +17,11 @@ func TestRouted(t *testing.T) {
 		"{plugin: routed, masquerade: true, routed: {unmasqueraded: [10.0.0.0/8, 172.16.0.0/12]}}": nil,
 		"{plugin: routed, routed: {unmasqueraded: [10.0.0.0/8]}}": {
 			at +
-				"51: network.routed.unmasqueraded: with network.masquerade false, all that Pods send bears their own " +
-				"addresses"},
+				"51: network.routed.unmasqueraded: network.masquerade is false, so no traffic is masqueraded"},
 		"{plugin: routed, masquerade: true, routed: {unmasqueraded: [10.0.0.1/8, 'fd00::/8', x]}}": {
-			at + "70: network.routed.unmasqueraded[0]: 10.0.0.1/8 is not where its range begins; expected 10.0.0.0/8",
-			at + "82: network.routed.unmasqueraded[1]: fd00::/8 is of IPv6, which no range of network.podRanges is",
-			at + `94: network.routed.unmasqueraded[2]: "x" is none`},
+			at + "70: network.routed.unmasqueraded[0]: 10.0.0.1/8 has host bits set; expected 10.0.0.0/8",
+			at + "82: network.routed.unmasqueraded[1]: fd00::/8 is IPv6, but network.podRanges has no CIDR of that family",
+			at + `94: network.routed.unmasqueraded[2]: "x" is not a CIDR`},
 		"{routed: {unmasqueraded: [10.0.0.0/8]}}": {at +
 			"19: network.routed: network.plugin is flannel; expected network.plugin routed"},
 		"{plugin: routed, flannel: {port: 8472}}": {at +
@@ -30,7 +29,7 @@ func TestRouted(t *testing.T) {
 		"{plugin: routes}": {at +
 			`19: network.plugin: "routes" is invalid; expected flannel, calico, routed or none`},
 		"{plugin: routed, nodeMask: 26}": {at +
-			"37: network.nodeMask: the /26 of a node has addresses for 61 Pods, and kubelet.maxPods is 110"},
+			"37: network.nodeMask: a node's /26 has addresses for 61 Pods, but kubelet.maxPods is 110"},
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"network: "+network+"\n"))
 		var said []string

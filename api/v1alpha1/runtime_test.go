@@ -15,7 +15,7 @@ func TestRuntimeOfAHost(t *testing.T) {
 		{"", "name: docker, root: /data/d", "docker in /data/d"},
 		{"", "name: crio", "hosts[0].runtime.name: "},
 		{"", "root: /var/lib", "hosts[0].runtime.root: "},
-		{"", "root: /var/lib/etcd/images", "one in the other"},
+		{"", "root: /var/lib/etcd/images", "overlaps with the etcd data"},
 	} {
 		file, err := Parse("cluster.yaml", fmt.Appendf(nil, `{apiVersion: kubewright.dev/v1alpha1, kind: Cluster, name: a,
 runtime: {%s}, hosts: [{name: a, address: 10.0.0.1, roles: [control-plane], runtime: {%s}}]}`, c.cluster, c.host))

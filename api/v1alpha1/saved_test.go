@@ -71,10 +71,10 @@ func TestSavedAlike(t *testing.T) {
 
 func mistypedFiles() []saved {
 	const (
-		notUTF8  = "the line is not UTF-8, but GBK, Windows-1252 or the like"
+		notUTF8  = "the line is not valid UTF-8 (it may be GBK or Windows-1252)"
 		asUTF8   = "; expected a file saved as UTF-8"
 		noBreak  = "the line has a no-break space (U+00A0)"
-		toImport = `; expected name and hosts at the top level; "kubewright import" converts files of other installers`
+		toImport = `; expected name and hosts at the top level; convert the file with "kubewright import"`
 		block    = "files:\n- source: |\n    a：\n    \t{w[1-3]} it's\n\n    ```\n  path: /etc/a\n"
 	)
 	return []saved{
@@ -105,33 +105,33 @@ func mistypedFiles() []saved {
 		{"full-width comma", retyped("[control-plane]", "[control-plane，worker]"),
 			"f:9:70: the line has a full-width character (U+FF0C '，'); expected ','"},
 		{"curly quotes", retyped(`"cp[1-3]"`, "“cp[1-3]”"),
-			"f:9:10: the line has a curly quote (U+201C '“'); expected a straight one"},
+			"f:9:10: the line has a curly quote (U+201C '“'); expected a straight quote"},
 		{"a dash within quotes", retyped("cp[1-3]", "cp[1–3]"),
-			`f:9:10: hosts[0].name: "cp[1–3]" is no range: it has a typographic dash (U+2013 '–'); expected a DNS ` +
-				"name in lower case, at most 63 characters, or a range such as worker[001-200]"},
+			`f:9:10: hosts[0].name: "cp[1–3]" is not a valid range: it contains a typographic dash (U+2013 '–'); expected ` +
+				"a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]"},
 		{"a dash hides no error", strings.Replace(retyped("name: prod", "name: pr–od"), "[control-plane]", "[a", 1),
 			"f:3:9: the line has a typographic dash (U+2013 '–'); expected '-'\n" +
-				"f:9:1: it is not YAML: did not find expected ',' or ']'; expected YAML"},
+				"f:9:1: invalid YAML: did not find expected ',' or ']'; expected YAML"},
 		{"code fence", "```yaml\n" + typed + "```\n",
-			"f:1:1: the line is a code fence of Markdown (also line 13); expected the file without it"},
+			"f:1:1: the line is a Markdown code fence (also line 13); expected the file without it"},
 		{"ranges without quotes", retyped(`"`, ""),
 			`f:9:10: a range within { } or [ ] needs quotes (also line 10); expected "cp[1-3]"`},
 		{"a range in a second line", typed + "timeSync: {mode: chrony,\n  serverHosts: [cp[1-2]]}\n",
 			`f:13:17: a range within { } or [ ] needs quotes; expected "cp[1-2]"`},
 		{"a range that needs no quotes is not blamed", retyped("hostPrep", "- name: db[1-3]\n  roles: [a}\nhostPrep"),
-			"f:12:1: it is not YAML: did not find expected ',' or ']'; expected YAML"},
+			"f:12:1: invalid YAML: did not find expected ',' or ']'; expected YAML"},
 		{"tabs in JSON are not blamed", "\n{\n\t\"name\": \"a\"\n\t\"kind\": \"b\"\n}\n",
-			"f:2:1: it is not YAML: did not find expected ',' or '}'; expected YAML"},
+			"f:2:1: invalid YAML: did not find expected ',' or '}'; expected YAML"},
 		{"a quoted number with a zero", retyped("2222", `"022"`),
-			`f:7:9: ssh.port: "022" is text; expected a whole number`},
+			`f:7:9: ssh.port: "022" is a string; expected an integer`},
 		{"another tool's name for a field", typed + "network: {podCIDR: 10.244.0.0/16}\n",
 			"f:12:11: network.podCIDR: unknown field; expected podRanges"},
 		{"k0sctl", "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nmetadata: {name: a}\nspec: {hosts: []}\n",
-			"f:3:1: metadata: the file is laid out like k0sctl.yaml, with metadata and spec" + toImport},
-		{"RKE", "nodes: []\n", "f:1:1: nodes: the file is laid out like RKE's cluster.yml" + toImport},
-		{"kubespray", "all: {hosts: {}}\n", "f:1:1: all: the file is laid out like an Ansible inventory" + toImport},
+			"f:3:1: metadata: the file looks like k0sctl.yaml, with metadata and spec" + toImport},
+		{"RKE", "nodes: []\n", "f:1:1: nodes: the file looks like RKE's cluster.yml" + toImport},
+		{"kubespray", "all: {hosts: {}}\n", "f:1:1: all: the file looks like an Ansible inventory" + toImport},
 		{"kubeadm", "apiVersion: kubeadm.k8s.io/v1beta4\n---\nkind: KubeletConfiguration\n",
-			"f:1:1: apiVersion: the file is laid out like kubeadm's configuration" + toImport},
+			"f:1:1: apiVersion: the file looks like a kubeadm configuration" + toImport},
 	}
 }
 
@@ -149,9 +149,9 @@ func savedDoubtful() []saved {
 	const file = typed + "files:\n- path: /etc/motd\n  source: "
 	return []saved{
 		{"a no-break space before a comment", file + "hello\u00a0# for all\n", "f:14:16: the line has a no-break space (U+00A0); " +
-			"expected a plain space, or quotes around a value that is meant so"},
+			"expected a plain space, or quotes around the value if it is intended"},
 		{"curly quotes around a value", file + "“hello”\n", "f:14:11: the line has a curly quote (U+201C '“'); " +
-			"expected a straight one, or quotes around a value that is meant so"},
+			"expected a straight quote, or quotes around the value if it is intended"},
 		{"octal", retyped("2222", "022"),
 			"f:7:9: ssh.port: 022 is octal, and is read as 18; expected 22 or 18, without a leading zero"},
 		{"octal for the kubelet", typed + "kubelet: {config: {podsPerCore: 010}}\n", "f:12:33: kubelet.config." +

@@ -481,10 +481,10 @@ func (v *validation) checkDedicatedDirectory(field, dir, usual string) {
 // and a reset deletes them. Nothing under systemDirectories is allowed. Subdirectories of sharedDirectories are
 // allowed. Top-level directories are always refused, because they belong to the system or are mount points.
 var (
-	systemDirectories = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin",
-		"/sys", "/tmp", "/usr", "/var/run", "/var/lock"}
-	sharedDirectories = []string{"/var/backups", "/var/cache", "/var/lib", "/var/local", "/var/lock", "/var/log", "/var/mail",
-		"/var/opt", "/var/run", "/var/spool", "/var/tmp", "/var/www",
+	systemDirectories = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc",
+		"/run", "/sbin", "/sys", "/tmp", "/usr", "/var/run", "/var/lock"}
+	sharedDirectories = []string{"/var/backups", "/var/cache", "/var/lib", "/var/local", "/var/lock", "/var/log",
+		"/var/mail", "/var/opt", "/var/run", "/var/spool", "/var/tmp", "/var/www",
 		"/var/lib/apt", "/var/lib/containerd", "/var/lib/dbus", "/var/lib/dpkg", "/var/lib/etcd", "/var/lib/kubelet",
 		"/var/lib/kubewright", "/var/lib/rpm", "/var/lib/systemd"}
 )

@@ -190,7 +190,8 @@ func (v *validation) checkConfig(field, within string, config map[string]any, ow
 		switch {
 		case ok:
 			v.checkConfig(at, join(within, name), fields, own)
-		case slices.ContainsFunc(own, func(o managedSetting) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
+		case slices.ContainsFunc(own,
+			func(o managedSetting) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
 			v.reject(at, "a map", "the value has the wrong type")
 		}
 	}

@@ -448,7 +448,8 @@ func (v *validation) checkAddons(a Addons) {
 		v.reject(dns+".upstream", "either corefile or upstream, not both", "a custom Corefile sets its own upstream servers")
 	}
 	if len(a.CoreDNS.Upstream) > maxUpstreams {
-		v.reject(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(a.CoreDNS.Upstream))
+		v.reject(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses",
+			len(a.CoreDNS.Upstream))
 	}
 	for i, s := range a.CoreDNS.Upstream {
 		ip, err := netip.ParseAddr(s)
