@@ -1,6 +1,6 @@
-# Docker, and two hosts with a load balancer and a registry each, behind one virtual IP. The bundle is that of
+# Docker, and two hosts with a load balancer and a registry each, behind one virtual IP. Build the bundle with
 # "kubewright bundle build --with docker,registry".
-# For production, have three control planes and separate workers; registries may have hosts of their own.
+# For production, use three control plane hosts and separate workers. Registries can also run on dedicated hosts.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: prod

@@ -1,5 +1,5 @@
 # A large cluster: CRI-O, Calico, and two etcd clusters on dedicated hosts, one of them for events.
-# Its bundle: kubewright bundle build --with cri-o --with calico
+# Build the bundle with: kubewright bundle build --with cri-o --with calico
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: large
@@ -16,7 +16,7 @@ network:
   plugin: calico
   calico: {encapsulation: vxlan-cross-subnet, blockSize: 26}
 registries:
-# Images of Docker Hub come from the project "hub" of your registry.
+# Docker Hub images come from the project "hub" of your registry.
 - host: docker.io
   mirrors: ["https://registry.example.com:5000/v2/hub"]
 - host: registry.example.com:5000

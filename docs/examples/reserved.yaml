@@ -1,4 +1,4 @@
-# As RKE builds them: a load balancer on each worker, reserved resources, and rolling snapshots in a local directory.
+# RKE-style: a load balancer on each worker, reserved resources, and rolling snapshots in a local directory.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: reserved

@@ -9,6 +9,6 @@ hosts:
 network:
   plugin: routed
   podRanges: [10.244.0.0/16]
-  nodeMask: 26         # 64 addresses a node, for up to 1,024 nodes
-  masquerade: false    # your edge router does it
+  nodeMask: 26         # 64 addresses per node, for up to 1,024 nodes
+  masquerade: false    # your edge router masquerades outbound traffic
 kubelet: {maxPods: 30}

@@ -1,5 +1,5 @@
-# Control planes without Node objects behind a virtual IP, with Calico, a DNS cache, and ports and CIDRs of your choice.
-# Its bundle: kubewright bundle build --with calico
+# Control plane hosts without Node objects behind a virtual IP, with Calico, a DNS cache, and custom ports and CIDRs.
+# Build the bundle with: kubewright bundle build --with calico
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: standalone
@@ -13,7 +13,7 @@ apiServer: {port: 7443}
 etcd: {clientPort: 4001}
 certificates:
   authorities:
-    kubelet: {generation: 1}    # a separate CA for what API servers show to kubelets
+    kubelet: {generation: 1}    # a separate CA for the client certificates that API servers present to kubelets
 network:
   podRanges: [172.18.0.0/16]
   serviceRanges: [192.168.0.0/16]

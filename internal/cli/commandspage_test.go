@@ -52,10 +52,7 @@ func commandReference(t *testing.T) string {
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())
-		help, err := runCLI(append([]string{"help"}, words[1:]...)...)
-		if err != nil {
-			t.Fatalf("help for %s: %v", c.CommandPath(), err)
-		}
+		help := portableHelp(t, words[1:])
 		if len(words) == 2 {
 			fmt.Fprintf(&table, "| [%s](#%s) | %s |\n", c.Name(), strings.Join(words, "-"), plainMarkdown(c.Short))
 		}
@@ -69,4 +66,28 @@ func commandReference(t *testing.T) string {
 	}
 	visit(newRoot(nil))
 	return table.String() + sections.String()
+}
+
+// portableHelp returns a command's help, with placeholders for the defaults that depend on the current user.
+func portableHelp(t *testing.T, command []string) string {
+	t.Helper()
+	root := newRoot(nil)
+	walk(root, func(c *cobra.Command) {
+		if f := c.Flag("store"); f != nil {
+			f.DefValue = "~/.local/share/kubewright/bundles"
+		}
+		if f := c.Flag("set"); f != nil {
+			f.DefValue = "$USER"
+		}
+		if c.Name() == "kubeconfig" {
+			c.Flag("user").DefValue = "$USER"
+		}
+	})
+	var out strings.Builder
+	root.SetOut(&out)
+	root.SetArgs(append([]string{"help"}, command...))
+	if err := root.Execute(); err != nil {
+		t.Fatalf("help for %q: %v", command, err)
+	}
+	return out.String()
 }
