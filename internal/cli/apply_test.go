@@ -27,14 +27,14 @@ func TestApplyWantsConsent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, want string }{
-		{"", "cannot prompt in a non-interactive run: say --yes"},
-		{"--output json", "with --output json nobody can be asked: say --yes"},
-		{"--yes --cluster prod", "--cluster is for --force"},
-		{"--cluster prod", "--cluster is for --force"},
-		{"--force", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
-		{"--force --output json", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
-		{"--force --yes", "it wants both --yes and --cluster NAME"},
-		{"--force --cluster prod", "it wants both --yes and --cluster NAME"},
+		{"", "cannot prompt in a non-interactive run: pass --yes"},
+		{"--output json", "cannot prompt with --output json: pass --yes"},
+		{"--yes --cluster prod", "--cluster requires --force"},
+		{"--cluster prod", "--cluster requires --force"},
+		{"--force", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},
+		{"--force --output json", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},
+		{"--force --yes", "pass both --yes and --cluster NAME"},
+		{"--force --cluster prod", "pass both --yes and --cluster NAME"},
 		{"--force --yes --cluster prod --output xml", "expected text or json"},
 		{"none.yaml --force --yes --cluster prod", "none.yaml"},
 	} {
@@ -69,13 +69,13 @@ func TestToDoctor(t *testing.T) {
 	} {
 		got := withTroubleshootingHints(c.ctx, c.output, clusterFile, c.err)
 		if !errors.Is(got, c.err) || got != nil &&
-			strings.HasSuffix(got.Error(), "\"kubewright doctor\" looks for the cause") != c.says {
+			strings.HasSuffix(got.Error(), "run \"kubewright doctor\"") != c.says {
 			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
 	}
 	for file, want := range map[string]string{"prod.yaml": "prod.yaml", "-": "FILE"} {
 		if got := withTroubleshootingHints(t.Context(), "text", file, incomplete); !strings.HasSuffix(got.Error(),
-			"\"kubewright doctor "+want+"\" looks for the cause") {
+			"run \"kubewright doctor "+want+"\"") {
 			t.Errorf("file %s: got %v", file, got)
 		}
 	}
@@ -97,7 +97,8 @@ func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
 		"refused and failed":      {plan: plan.Plan{Problems: refused}, result: failed, doctor: true},
 		"refused and unreachable": {plan: plan.Plan{Problems: refused, Missing: missing}, doctor: true},
 	} {
-		got := withTroubleshootingHints(t.Context(), "text", clusterFile, &converge.IncompleteError{Plan: &c.plan, Result: c.result})
+		got := withTroubleshootingHints(t.Context(), "text", clusterFile,
+			&converge.IncompleteError{Plan: &c.plan, Result: c.result})
 		if got == nil || strings.Contains(got.Error(), "doctor") != c.doctor {
 			t.Errorf("%s: got %v; want doctor hint: %t", name, got, c.doctor)
 		}
@@ -123,7 +124,8 @@ func TestWayBack(t *testing.T) {
 			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
-	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &converge.PodNetworkError{Why: "no", WayBack: true})
+	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml",
+		&converge.PodNetworkError{Why: "no", WayBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
 		t.Errorf("no rollback hint for a broken Pod network: %v", got)
 	}
@@ -136,7 +138,7 @@ func TestTypedNameFits(t *testing.T) {
 		}
 	}
 	err := nameConfirmation{yes: true, name: "test"}.checkName("cluster.yaml", "prod")
-	if exitCode(err) != exitUsage || err.Error() != "the cluster of cluster.yaml is prod, and --cluster says test" {
+	if exitCode(err) != exitUsage || err.Error() != "cluster.yaml describes cluster prod, but --cluster is test" {
 		t.Errorf("%v", err)
 	}
 }
@@ -175,7 +177,7 @@ func TestAgree(t *testing.T) {
 	lost := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}.Override()
 	usual, nothing, forced := &plan.Plan{Steps: []plan.StepChange{step}}, &plan.Plan{},
 		&plan.Plan{Steps: []plan.StepChange{step}, Problems: []plan.Finding{lost}}
-	const named, yesNo = "type the name of the cluster (prod): ", "Apply it? [y/N] "
+	const named, yesNo = "type the cluster name (prod): ", "Apply this plan? [y/N] "
 	for _, c := range []struct {
 		name    string
 		p       *plan.Plan

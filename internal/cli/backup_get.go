@@ -66,7 +66,8 @@ func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path s
 }
 
 // withDownloadedBackup downloads a backup into a temporary file, which exists while use runs.
-func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.KeptBackup, use func(path string) error) error {
+func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.KeptBackup,
+	use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
 		return err
@@ -81,7 +82,8 @@ func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.Kep
 
 // tryIdentity opens a backup on the workstation with the user's key file, and reads all of it. It also checks that the
 // key file alone can verify the backup, as it must when no control plane is left.
-func tryIdentity(ctx context.Context, w *clusterSession, name, identity string) (i backup.Info, warnings []string, err error) {
+func tryIdentity(ctx context.Context, w *clusterSession, name,
+	identity string) (i backup.Info, warnings []string, err error) {
 	keys, err := readKeyFile(identity)
 	if err != nil {
 		return i, nil, err

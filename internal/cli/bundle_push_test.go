@@ -11,9 +11,9 @@ func TestPushToAnotherRegistry(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	for flags, want := range map[string]string{
 		"":              "bundle build",
-		"-f other.yaml": "are for the cluster's registry",
-		"--save-ca a":   "are for the cluster's registry",
-		"--username a":  "need each other",
+		"-f other.yaml": "apply only to the cluster's own registry",
+		"--save-ca a":   "apply only to the cluster's own registry",
+		"--username a":  "must be used together",
 	} {
 		_, err := runCLI(strings.Fields("bundle push 127.0.0.1:1/project --store store " + flags)...)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -36,7 +36,8 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			return usageError{err}
 		}
 		return e.edit(c, func(in input) ([]byte, error) {
-			f := clusterFlags{acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand, onlyControlPlanes: true}
+			f := clusterFlags{acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
+				onlyControlPlanes: true}
 			w, err := f.open(c, in, "certificates")
 			if err != nil {
 				return nil, err

@@ -78,18 +78,18 @@ func TestKeyEdits(t *testing.T) {
 		{plain, rotation.Etcd, "", "etcd 2 0 0;", ""},
 		{plain, rotation.Kubernetes, "", "kubernetes 4 0 0;", "certificates distrust --ca kubernetes"},
 		{plain, rotation.Etcd, "certificates: {authorities: {etcd: {certificate: a.crt}}}", "etcd 2 0 0;", "a.crt"},
-		{rotate(true, false), rotation.Kubernetes, ahead, "kubernetes 9 8 0;", "to 9, follows"},
+		{rotate(true, false), rotation.Kubernetes, ahead, "kubernetes 9 8 0;", "to 9, will follow"},
 		{rotate(true, false), rotation.Kubelet, "", "kubelet 1 0 0;", ""},
 		{rotate(true, true), "", "",
-			"kubernetes 4 3 0;etcd 2 1 0;front-proxy 3 2 0;service-accounts 2 1 0;encryption 2 0 0;", "follows"},
+			"kubernetes 4 3 0;etcd 2 1 0;front-proxy 3 2 0;service-accounts 2 1 0;encryption 2 0 0;", "will follow"},
 		{plain, rotation.Encryption, "encryption: {provider: none}", "", "there is no key"},
 		{plain, rotation.Etcd, "etcd: {external: {endpoints: ['https://e:2379'], ca: a, certificate: b, key: c}}", "",
 			"--ca etcd: etcd is external"},
 		{distrust, rotation.Kubernetes, "", "kubernetes 3 2 0;", ""},
 		{distrust, rotation.Kubernetes, ahead, "kubernetes 9 7 0;", ""},
-		{distrust, rotation.ServiceAccounts, "", "", "no earlier generation"},
+		{distrust, rotation.ServiceAccounts, "", "", "never been rotated"},
 		{forget, rotation.FrontProxy, "", "front-proxy 2 0 1;", ""},
-		{forget, rotation.Etcd, "", "", "no earlier generation"},
+		{forget, rotation.Etcd, "", "", "never been rotated"},
 	} {
 		c.edit.offered = rotation.Names()
 		in := input{name: clusterFile, content: []byte(head + c.file)}
@@ -115,8 +115,8 @@ func TestKeyEdits(t *testing.T) {
 
 func TestCertificatesUsage(t *testing.T) {
 	for args, want := range map[string]string{
-		"rotate": "name a key", "rotate --ca root": "kubernetes, etcd, front-proxy, kubelet",
-		"rotate --all --yes": "--yes is for --apply", "rotate --encryption -f none.yaml": "none.yaml",
+		"rotate": "select a key", "rotate --ca root": "kubernetes, etcd, front-proxy, kubelet",
+		"rotate --all --yes": "--yes requires --apply", "rotate --encryption -f none.yaml": "none.yaml",
 		"distrust --encryption": "unknown flag", "forget --ca etcd": "one of kubernetes, front-proxy",
 	} {
 		if _, err := runCLI(strings.Fields("certs " + args)...); exitCode(err) != exitUsage ||

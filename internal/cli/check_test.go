@@ -52,7 +52,7 @@ func TestWorstIsTold(t *testing.T) {
 	}
 	got := groupChecks(rooms, converge.Fail)
 	if len(got) != 2 || got[0].Host != "b" || got[0].Message != "nothing is free in /" ||
-		got[1].Message != "little is free in /var/log. Less badly so on a" {
+		got[1].Message != "little is free in /var/log. Also affected, less severely: a" {
 		t.Errorf("%+v", got)
 	}
 	if got := groupChecks(rooms[1:], converge.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {

@@ -22,9 +22,9 @@ func addCompletions(root *cobra.Command) {
 		many     bool // the last argument can be repeated
 		choices  []choices
 	}{
-		{[]string{"logs"}, false, []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
-			"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns",
-			"crio", "docker", "cri-docker", "registry")}},
+		{[]string{"logs"}, false, []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time",
+			"kernel", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy",
+			"kube-flannel", "coredns", "crio", "docker", "cri-docker", "registry")}},
 		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hostChoices}},
 		{[]string{"node remove", "reset"}, true, []choices{hostChoices}},
 		{[]string{"bundle show"}, false, []choices{versionChoices}},

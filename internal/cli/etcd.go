@@ -128,7 +128,7 @@ func showRecovery(out io.Writer, r converge.EtcdRecovery) error {
 		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n", strings.Join(r.Ends, ", "))
 	}
 	if len(r.Restarts) > 0 {
-		fmt.Fprintf(&b, "On %s, the control plane components, the kubelet and kube-proxy will restart.\n", strings.Join(r.Restarts, ", "))
+		fmt.Fprintf(&b, "The control plane components, the kubelet and kube-proxy will restart on %s.\n", strings.Join(r.Restarts, ", "))
 	}
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,

@@ -19,9 +19,9 @@ func TestEtcdRecoverWantsConsent(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want string }{
 		{"", `required flag(s) "from"`},
-		{"--from c1", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
-		{"--from c1 --yes", "it wants both --yes and --cluster NAME"},
-		{"--from c1 --cluster prod", "it wants both --yes and --cluster NAME"},
+		{"--from c1", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},
+		{"--from c1 --yes", "pass both --yes and --cluster NAME"},
+		{"--from c1 --cluster prod", "pass both --yes and --cluster NAME"},
 		{"--from c1 more", "unknown command"},
 	} {
 		_, err := runCLI(append([]string{"etcd", "recover"}, strings.Fields(c.args)...)...)
@@ -38,13 +38,13 @@ func TestShowRecovery(t *testing.T) {
 	}{
 		{converge.EtcdRecovery{Host: "cp1", Ends: []string{"cp2"}, Restarts: []string{"cp1", "cp2"},
 			Unreachable: []string{"cp3", "cp4"}},
-			`The data of the member of etcd on cp1 becomes the cluster's, and writes are lost that only other members had.
-On cp2 etcd ends, and what it has is set aside, not deleted.
-On cp1, cp2 the control plane, the kubelet and kube-proxy restart.
-No answer from cp3, cp4: must not come back as before, for with what is there, that could be a second cluster. Reinstall, or remove from the cluster file.
+			`etcd will be rebuilt from the data on cp1. Writes that reached only other members will be lost.
+On cp2, etcd will be stopped and its data moved aside, not deleted.
+The control plane components, the kubelet and kube-proxy will restart on cp1, cp2.
+Unreachable: cp3, cp4. These hosts must not come back with their old data, because they could form a second cluster. Reinstall them, or remove them from the cluster file.
 `},
 		{converge.EtcdRecovery{Host: "cp1", Again: true},
-			"The member of etcd on cp1 is a cluster of itself already; this completes an interrupted recovery.\n"},
+			"The etcd member on cp1 is already a single-member cluster; resuming the interrupted recovery.\n"},
 	} {
 		var out bytes.Buffer
 		if err := showRecovery(&out, c.r); err != nil || out.String() != c.want {

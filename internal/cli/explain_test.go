@@ -25,19 +25,19 @@ func TestExplain(t *testing.T) {
 		field string
 		want  []string
 	}{
-		{"", []string{"apiVersion", "text, required (kubewright.dev/v1alpha1)", "hosts", "list of objects, required"}},
+		{"", []string{"apiVersion", "string, required (kubewright.dev/v1alpha1)", "hosts", "list of objects, required"}},
 		{"hosts", []string{"hosts: list of objects, required\n", "roles",
-			"list of texts, required (control-plane, etcd, worker, loadbalancer, registry)", "labels", "texts by name"}},
+			"list of strings, required (control-plane, etcd, worker, loadbalancer, registry)", "labels", "map of strings"}},
 		{"hosts[0].taints", []string{"hosts.taints: list of objects\n", "effect"}},
 		{"network.flannel.backend",
 			[]string{
-				"network.flannel.backend: text (vxlan, host-gw); default: vxlan\n  backend is vxlan, or host-gw:"}},
-		{"network.masquerade", []string{"network.masquerade: true or false; default: true\n"}},
-		{"kubeProxy", []string{"disabled: true or false; default: false\n",
-			"mode: text (nftables, iptables, ipvs)\n"}},
-		{"network.podRanges", []string{"list of texts; default: [10.244.0.0/16]\n", "by default.\n"}},
-		{"kubelet.config", []string{"kubelet.config: object of anything\n"}},
-		{"hostPreparation.packages", []string{"list of texts\n", "xfsprogs"}},
+				"network.flannel.backend: string (vxlan, host-gw); default: vxlan\n  backend is vxlan, or host-gw,"}},
+		{"network.masquerade", []string{"network.masquerade: boolean; default: true\n"}},
+		{"kubeProxy", []string{"disabled: boolean; default: false\n",
+			"mode: string (nftables, iptables, ipvs)\n"}},
+		{"network.podRanges", []string{"list of strings; default: [10.244.0.0/16]\n", "IP family. The first"}},
+		{"kubelet.config", []string{"kubelet.config: free-form object\n"}},
+		{"hostPreparation.packages", []string{"list of strings\n", "xfsprogs"}},
 	} {
 		got, err := runCLI("explain", c.field)
 		if err != nil {
@@ -50,9 +50,9 @@ func TestExplain(t *testing.T) {
 		}
 	}
 	for field, want := range map[string]string{
-		"colour":               "the file has no field colour; there are addons, apiServer,",
-		"network.colour":       "network has no field colour; it has calico, dnsDomain,",
-		"kubelet.config.other": "kubelet.config has no fields of its own that are known here",
+		"colour":               "the cluster file has no field colour; its fields are addons, apiServer,",
+		"network.colour":       "network has no field colour; its fields are calico, dnsDomain,",
+		"kubelet.config.other": "kubelet.config has no documented nested fields",
 	} {
 		if _, err := runCLI("explain", field); err == nil || !strings.HasPrefix(err.Error(), want) ||
 			exitCode(err) != exitUsage {
@@ -62,7 +62,7 @@ func TestExplain(t *testing.T) {
 	out, err := runCLI("explain", "etcd", "--output", "json")
 	var f fieldDoc
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
-		f.Fields[0].Default != 2379.0 {
+		f.Fields[0].Default != 2379.0 || f.Fields[0].Type != "integer" || f.Fields[0].Holds != "number" {
 		t.Errorf("as JSON: %s, %v", out, err)
 	}
 	if out, err := runCLI("schema"); err != nil || !json.Valid([]byte(out)) {
@@ -77,9 +77,9 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	for field, want := range map[string]string{
-		"network.nodeMask":  "number; default: 24; cluster.yaml: 25\n",
-		"network":           "\nnodeMask: number; default: 24; cluster.yaml: 25\n",
-		"network.dnsDomain": "text; default: cluster.local\n", "hosts[0].name": "text, required\n",
+		"network.nodeMask":  "integer; default: 24; cluster.yaml: 25\n",
+		"network":           "\nnodeMask: integer; default: 24; cluster.yaml: 25\n",
+		"network.dnsDomain": "string; default: cluster.local\n", "hosts[0].name": "string, required\n",
 	} {
 		if out, err := runCLI("explain", field); err != nil || !strings.Contains(out, want) {
 			t.Errorf("%s: %v\n%s", field, err, out)
@@ -101,7 +101,7 @@ func TestExplainAll(t *testing.T) {
 		}
 		n := 1
 		for _, sub := range f.Fields {
-			if sub.What == "" || sub.Holds == "" {
+			if sub.What == "" || sub.Type == "" || sub.Holds == "" {
 				t.Errorf("%s has no description or type", sub.Field)
 			}
 			n += visit(sub.Field)

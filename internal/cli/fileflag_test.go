@@ -32,7 +32,8 @@ func TestFileFlag(t *testing.T) {
 		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml -f b.yaml": "a.yaml: no such file",
 		"import source a.yaml -f b.yaml": "a.yaml and --file b.yaml",
 	} {
-		if _, err := runCLI(strings.Fields(line)...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+		if _, err := runCLI(strings.Fields(line)...); exitCode(err) != exitUsage ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

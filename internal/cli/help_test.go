@@ -72,8 +72,8 @@ func TestHelpLeads(t *testing.T) {
 	for command, want := range map[string]string{
 		"upgrade": "Set kubernetesVersion", "destroy": "kubewright reset --all", "etcd snapshot": "backup now",
 	} {
-		if out, err := runCLI(append(strings.Fields(command), "--help")...); err != nil || !strings.Contains(out, want) ||
-			strings.Contains(out, "Usage:") {
+		if out, err := runCLI(append(strings.Fields(command), "--help")...); err != nil ||
+			!strings.Contains(out, want) || strings.Contains(out, "Usage:") {
 			t.Errorf("%s --help: %v\n%s", command, err, out)
 		}
 	}

@@ -61,26 +61,26 @@ func TestInitFindsItsFile(t *testing.T) {
 func TestInitNamesTheArgument(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"prod.yaml":               "either name the hosts",
-		"a.yaml b.yaml 192.0.2.1": "two files to write are named, a.yaml and b.yaml",
+		"prod.yaml":               "specify either hosts",
+		"a.yaml b.yaml 192.0.2.1": "two output files given (a.yaml and b.yaml)",
 		"192.0.2.1 192.0.2.256":   `"192.0.2.256": "192.0.2.256" is invalid; expected an IP address`,
-		"--hosts A=192.0.2.1":     `"A=192.0.2.1": "A" is invalid; expected a DNS name`,
-		"192.0.2.1:ssh":           `"192.0.2.1:ssh": there is no port "ssh"; expected [NAME=]`,
-		"192.0.2.1:65536":         `"192.0.2.1:65536": there is no port`,
-		"@192.0.2.1":              `"@192.0.2.1": there is no user`,
-		"admin@":                  `"admin@": there is no address`,
+		"--hosts A=192.0.2.1":     `"A=192.0.2.1": "A" is invalid; expected a lowercase DNS name`,
+		"192.0.2.1:ssh":           `"192.0.2.1:ssh": invalid port "ssh"; expected [NAME=]`,
+		"192.0.2.1:65536":         `"192.0.2.1:65536": invalid port`,
+		"@192.0.2.1":              `"@192.0.2.1": missing user`,
+		"admin@":                  `"admin@": missing address`,
 		"192.0.2.0/24":            `"192.0.2.0/24": "192.0.2.0/24" is invalid`,
-		"192.0.2.11-13":           `"192.0.2.11-13": "192.0.2.11-13" is not a range of two addresses`,
-		"192.0.2.[1-5] 192.0.2.5": `"192.0.2.5": w3 has 192.0.2.5, and so has w2`,
-		"a[1-2]=192.0.2.[1-5]":    `"a[1-2]=192.0.2.[1-5]": "192.0.2.[1-5]" stands for 5 addresses`,
-		"a/b@192.0.2.1":           `"a/b@192.0.2.1": "a/b" is invalid; expected the name of a user`,
+		"192.0.2.11-13":           `"192.0.2.11-13": "192.0.2.11-13" is not a range between two addresses`,
+		"192.0.2.[1-5] 192.0.2.5": `"192.0.2.5": w3 has address 192.0.2.5, which w2 also uses`,
+		"a[1-2]=192.0.2.[1-5]":    `"a[1-2]=192.0.2.[1-5]": "192.0.2.[1-5]" expands to 5 addresses`,
+		"a/b@192.0.2.1":           `"a/b@192.0.2.1": "a/b" is invalid; expected a user name`,
 		"192.0.2.1 --user a/b":    `--user: "a/b" is invalid`,
 		"192.0.2.1 --name Prod":   `--name: "Prod" is invalid`,
 
 		"192.0.2.1 --kubernetes new":        `--kubernetes: "vnew" is invalid`,
 		"192.0.2.[1-4] --control-planes 2":  "--control-planes: 2 hosts have the role control-plane",
-		"192.0.2.[1-4] --control-planes 5":  "of 4 hosts, 5 cannot be control planes",
-		"192.0.2.[1-4] --control-planes=-1": "of 4 hosts, -1 cannot be control planes",
+		"192.0.2.[1-4] --control-planes 5":  "cannot have 5 control plane nodes with 4 hosts",
+		"192.0.2.[1-4] --control-planes=-1": "cannot have -1 control plane nodes with 4 hosts",
 	} {
 		if _, err := runCLI(strings.Fields("init " + line)...); exitCode(err) != exitUsage ||
 			!strings.HasPrefix(err.Error(), want) {

@@ -33,7 +33,7 @@ func TestInit(t *testing.T) {
 		t.Errorf("%v\n%s", err, content)
 	}
 	if out, err := runCLI("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||
-		!strings.Contains(err.Error(), "cluster.yaml is there already") {
+		!strings.Contains(err.Error(), "cluster.yaml already exists") {
 		t.Errorf("second init: %s%v", out, err)
 	}
 	if now, err := os.ReadFile("cluster.yaml"); err != nil || string(now) != string(content) {
@@ -109,8 +109,8 @@ func TestInitLooksInVain(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	args := []string{"init", "--look", "--hosts", "10.0.0.1,10.0.0.2", "--key", "no-such-key"}
 	out, err := runCLI(args...)
-	if err == nil || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "no host answered") ||
-		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: the key no-such-key does not exist") {
+	if err == nil || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "all hosts are unreachable") ||
+		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: key file no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
 	if _, err := os.Stat("cluster.yaml"); !errors.Is(err, fs.ErrNotExist) {

@@ -34,8 +34,8 @@ func TestServerURL(t *testing.T) {
 
 func TestKubeconfigUsage(t *testing.T) {
 	for args, want := range map[string]string{
-		"--ttl 5m": "no less than 10m", "--group system:masters": "kubeadm:cluster-admins may do everything",
-		"--user=": "needs a name", "--server http://x": "https://HOST:PORT",
+		"--ttl 5m": "at least 10m", "--group system:masters": "use kubeadm:cluster-admins",
+		"--user=": "must not be empty", "--server http://x": "https://HOST:PORT",
 		"-o x --merge": "merge out",
 	} {
 		root := newRoot(nil)
@@ -109,14 +109,14 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	}
 	// Neither a different cluster with the same name nor an unparsable file is overwritten.
 	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
-		!strings.Contains(err.Error(), "another cluster named prod already, at https://10.0.0.12:6443") {
+		!strings.Contains(err.Error(), "a different cluster named prod already exists, at https://10.0.0.12:6443") {
 		t.Errorf("merging over a different cluster: %v", err)
 	}
 	if err := os.WriteFile(real, []byte("a: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", ca, nil, nil)); err == nil ||
-		!strings.Contains(err.Error(), "nothing is put into it") {
+		!strings.Contains(err.Error(), "cannot merge into") {
 		t.Errorf("merging into an invalid kubeconfig: %v", err)
 	}
 	// A missing kubeconfig is created.

@@ -29,7 +29,7 @@ func TestNodeEdit(t *testing.T) {
 	out, err := runCLI("node", "add", "worker21", "192.0.2.41")
 	const line = "- {name: worker21, address: 192.0.2.41, roles: [worker]}\n"
 	if err != nil || !strings.Contains(out, "\n+"+line) ||
-		!strings.HasSuffix(out, "Nothing was done on hosts. Now: kubewright plan, kubewright apply\n") {
+		!strings.HasSuffix(out, "No hosts were changed. Next, run: kubewright plan, then kubewright apply\n") {
 		t.Fatalf("%v, output:\n%s", err, out)
 	}
 	if got := file(); strings.Replace(got, line, "", 1) != example {
@@ -43,8 +43,8 @@ func TestNodeEdit(t *testing.T) {
 	}
 
 	out, err = runCLI("node", "replace", "worker21", "192.0.2.41", "--file", "prod.yaml")
-	if want := "prod.yaml says so already.\nNothing was done on hosts. Now: kubewright plan prod.yaml, kubewright " +
-		"apply prod.yaml\n"; err != nil || out != want {
+	if want := "prod.yaml is already up to date.\nNo hosts were changed. Next, run: " +
+		"kubewright plan prod.yaml, then kubewright apply prod.yaml\n"; err != nil || out != want {
 		t.Errorf("%v, output: %q", err, out)
 	}
 	out, err = runCLI("node", "remove", "worker21", "--output", "json")
@@ -56,21 +56,21 @@ func TestNodeEdit(t *testing.T) {
 
 	for args, want := range map[string]string{
 		"node add worker21":                                  "expected a name and an address for each host",
-		"node add worker21 192.0.2.41 --yes":                 "--yes is for --apply",
-		"node add worker21 192.0.2.41 --apply --output json": "say --yes",
+		"node add worker21 192.0.2.41 --yes":                 "--yes requires --apply",
+		"node add worker21 192.0.2.41 --apply --output json": "pass --yes",
 		"node add worker21 192.0.2.41 --role king":           "king",
 		"node add worker21 192.0.2.41 --output xml":          "expected text or json",
-		"node add worker21 192.0.2.41 --file -":              "expected a file that can be changed",
+		"node add worker21 192.0.2.41 --file -":              "cannot edit standard input",
 		"node add worker21 192.0.2.41 --file none.yaml":      "none.yaml",
-		"node add cp4 192.0.2.14 --role control-plane": "is left as it is, since it would not be valid:\n" +
+		"node add cp4 192.0.2.14 --role control-plane": "because the result would be invalid:\n" +
 			"cluster.yaml:",
 		"node remove":             "requires at least 1 arg",
 		"node remove cp1":         "an even number",
-		"node remove cp1 cp2 cp3": "no control plane would be left",
-		"node remove m9":          "cluster.yaml has no host m9",
+		"node remove cp1 cp2 cp3": "needs at least one control plane node",
+		"node remove m9":          "cluster.yaml has no host named m9",
 		"node replace cp1":        "accepts 2 arg",
 		"node replace cp1 192.0.2.12 --as cp4 --yes --apply":      "192.0.2.12",
-		"node replace cp1 192.0.2.14 --as worker01 --output text": "cluster.yaml has a host worker01 already",
+		"node replace cp1 192.0.2.14 --as worker01 --output text": "already has a host named worker01",
 	} {
 		if out, err := runCLI(strings.Fields(args)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {

@@ -53,10 +53,10 @@ func TestUnknownNode(t *testing.T) {
 		many.Known = append(many.Known, fmt.Sprintf("w%02d", i))
 	}
 	for want, err := range map[string]error{
-		"the cluster has no node m9; it has m1, m2": &converge.UnknownNodeError{Name: "m9",
+		"the cluster has no node m9; existing nodes: m1, m2": &converge.UnknownNodeError{Name: "m9",
 			Known: []string{"m1", "m2"}},
-		"the cluster has no node m9; it has none yet": &converge.UnknownNodeError{Name: "m9"},
-		"w18, w19, 10 more":                           many,
+		"the cluster has no node m9; the cluster has no nodes yet": &converge.UnknownNodeError{Name: "m9"},
+		"w18, w19, 10 more": many,
 	} {
 		if got := unknownNode(fmt.Errorf("m1: %w", err)); exitCode(got) != exitUsage ||
 			!strings.HasSuffix(got.Error(), want) {

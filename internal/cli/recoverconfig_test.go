@@ -51,12 +51,13 @@ func TestRecoverConfigInVain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	if out, err := runCLI("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
-		exitCode(err) != exitFailed || !strings.Contains(err.Error(), "the key no-such-key does not exist") {
+		exitCode(err) != exitFailed || !strings.Contains(err.Error(), "key file no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
 	for _, args := range [][]string{{"--from", "a b"}, {"--from", "10.0.0.1", "more"}, {}, {"--last-healthy"},
 		{"--last-healthy", "--from", "10.0.0.1", "more"}} {
-		if out, err := runCLI(append([]string{"recover-config"}, args...)...); err == nil || exitCode(err) != exitUsage {
+		if out, err := runCLI(append([]string{"recover-config"}, args...)...); err == nil ||
+			exitCode(err) != exitUsage {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
 	}
@@ -64,7 +65,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := runCLI("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
-		exitCode(err) != exitUsage || !strings.Contains(err.Error(), "is there already") {
+		exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("with an existing file: %s%v", out, err)
 	}
 }
@@ -92,7 +93,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		if where != "-" {
 			content, err := os.ReadFile(where)
 			if err != nil || !strings.Contains(out.String(),
-				"prod.yaml: cluster prod, 1 host, as it was applied last") ||
+				"prod.yaml: cluster prod, 1 host, as last applied") ||
 				!strings.HasSuffix(out.String(), "kubewright plan prod.yaml\n") {
 				t.Errorf("%v: %s", err, out.String())
 			}
@@ -101,8 +102,8 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		if written != file {
 			t.Errorf("%s: wrote\n%s", where, written)
 		}
-		want := "Warning: c1 is at 10.0.0.1 in the file, and was reached at 10.0.0.7 before\n" +
-			"Warning: files[0].source names motd, which is not here: all hosts have it as /etc/motd\n"
+		want := "Warning: c1 is at 10.0.0.1 in the file but was last reached at 10.0.0.7\n" +
+			"Warning: files[0].source refers to motd, which is missing: all hosts have a copy at /etc/motd\n"
 		if warnings.String() != want {
 			t.Errorf("%s: %s", where, warnings.String())
 		}
@@ -111,7 +112,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	c := newRecoverConfig()
 	c.SetOut(new(bytes.Buffer))
 	if err := writeRecovered(c, r, "other.yaml", false); err == nil ||
-		!strings.Contains(err.Error(), "this version of Kubewright does not read it") {
+		!strings.Contains(err.Error(), "this version of Kubewright cannot parse it") {
 		t.Errorf("%v", err)
 	}
 	if content, err := os.ReadFile("other.yaml"); err != nil || string(content) != "kind: Other\n" {

@@ -117,7 +117,8 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 }
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
-func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, ask func(converge.RestorePreview) error) error {
+func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile,
+	ask func(converge.RestorePreview) error) error {
 	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
 		name = begun // resume with the same backup, even if a newer one exists by now
 	}

@@ -36,12 +36,12 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		written bool
 		want    string
 	}{
-		{"signed", ours, true, "is the cluster file of prod"},
+		{"signed", ours, true, "the cluster file of prod as of"},
 		{"unsigned", ours, true, "Warning: backup prod-20261220T130000Z-m1 is unsigned"},
 		{"signed", oldKey, true, "every passwordCommand in it runs"},
 		{"unsigned", oldKey, true, "cannot be verified"},
-		{"signed", other, false, "is refused"},
-		{"unsigned", other, false, "is refused"},
+		{"signed", other, false, "m1 rejected"},
+		{"unsigned", other, false, "m1 rejected"},
 	} {
 		dir := t.TempDir()
 		key, file := filepath.Join(dir, "backup.key"), filepath.Join(dir, "cluster.yaml")

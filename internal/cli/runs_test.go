@@ -37,7 +37,8 @@ func TestDrawRun(t *testing.T) {
 	}
 	file := filepath.Join(dir, "run.html")
 	out, err = runCLI("runs", "show", "20260301-120000-aaaaaa", "--html", file)
-	if want := file + " shows run 20260301-120000-aaaaaa; open it in a browser\n"; err != nil || out != want {
+	if want := "Wrote " + file + ", the timeline of run 20260301-120000-aaaaaa. Open it in a browser.\n"; err != nil ||
+		out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
 	written, err := os.ReadFile(file)
@@ -51,7 +52,7 @@ func TestDrawRun(t *testing.T) {
 		t.Errorf("as HTML and JSON: %v", err)
 	}
 	if _, err := runCLI("runs", "show", "--html", filepath.Join(dir, "none", "run.html")); err == nil ||
-		!strings.Contains(err.Error(), "writing the picture of run 20260302-120000-bbbbbb") {
+		!strings.Contains(err.Error(), "writing the timeline of run 20260302-120000-bbbbbb") {
 		t.Errorf("writing to a missing directory: %v", err)
 	}
 }

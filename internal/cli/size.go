@@ -116,7 +116,8 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 		return k, nil, err
 	}
 	n.EvictionMemory, n.EvictionDisk = thresholds["memory"], thresholds[diskResource]
-	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved), SystemReserved: formatQuantities(n.SystemReserved)}
+	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved),
+		SystemReserved: formatQuantities(n.SystemReserved)}
 	if evict {
 		k.EvictionHard = map[string]string{}
 		for name, amount := range f.eviction {
@@ -146,8 +147,8 @@ func formatQuantities(amounts map[string]resource.Quantity) map[string]string {
 
 // parseQuantities parses a flag's values by resource name. A percentage is allowed only for a resource whose total is
 // in totals.
-func parseQuantities(flag string, values map[string]string, totals map[string]resource.Quantity) (map[string]resource.Quantity,
-	error) {
+func parseQuantities(flag string, values map[string]string,
+	totals map[string]resource.Quantity) (map[string]resource.Quantity, error) {
 	list := map[string]resource.Quantity{}
 	for name, text := range values {
 		if name == "disk" {

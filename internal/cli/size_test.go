@@ -17,7 +17,7 @@ func TestSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"200 nodes, with at most 110 Pods each", "3, each with 8 CPUs and 32 GB",
-		"4500 writes a second", "are from https://etcd.io/", "30 CPUs, 61964Mi of memory, 88Gi of disk"} {
+		"4500 concurrent write IOPS", "are from https://etcd.io/", "30 CPUs, 61964Mi of memory, 88Gi of disk"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output\n%s\nlacks %q", out, want)
 		}

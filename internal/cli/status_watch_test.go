@@ -114,7 +114,7 @@ func TestWatchRowsFit(t *testing.T) {
 					}
 				}
 				if height >= 3 && width >= 60 &&
-					!strings.Contains(all, "prod at 12:00:00, looked 30s ago, looking again for 25s") {
+					!strings.Contains(all, "prod at 12:00:00, updated 30s ago, refreshing for 25s") {
 					t.Errorf("%s: the age of the status is missing:\n%s", name, all)
 				}
 			}
@@ -161,7 +161,7 @@ func TestWatchFlags(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"--interval", "10s"}, "say both"},
+		{[]string{"--interval", "10s"}, "requires --watch"},
 		{[]string{"--watch", "--interval", "999ms"}, "at least 1s"},
 		{[]string{"--watch", "--interval", "1s", "none.yaml"}, "none.yaml"},
 		{[]string{"-w", "none.yaml"}, "none.yaml"},

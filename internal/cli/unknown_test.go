@@ -17,7 +17,7 @@ func TestWrongCommandsLeadOn(t *testing.T) {
 		"node drian w1":      `Did you mean "kubewright node drain"?`,
 		"bundle biuld":       `Did you mean "kubewright bundle build"?`,
 		"certificates rotat": `Did you mean "kubewright certificates rotate"?`,
-		"certificates renew": "by a timer", "certificates none.yaml": "no such file",
+		"certificates renew": "A timer on each host", "certificates none.yaml": "no such file",
 		"supervise": "\"kubewright\"\nSee", "xyzzy": "\"kubewright\"\nSee 'kubewright --help'",
 		"destroy": `"kubewright reset --all"`, "destroy --yes -f x": `"kubewright reset --all"`,
 		"upgrade v1.37.3": "Set kubernetesVersion", "install": `"kubewright apply"`, "diff": `"kubewright plan"`,
@@ -30,8 +30,8 @@ func TestWrongCommandsLeadOn(t *testing.T) {
 		"apply --dry-run": `"kubewright plan"`, "apply --yes --dry-run=server": `"kubewright plan"`,
 		"reset --all --dry-run": "Without --yes", "node remove w1 --dry-run": "changes only the cluster file",
 		"apply --auto-approve": "--yes skips", "apply -auto-approve": "--yes skips",
-		"plan --auto-approve": "--auto-approve\nSee", "status --config x": "--file names",
-		"status --json": "--output json", "apply --verbose": "--full shows", "apply --limit w1": "for all hosts",
+		"plan --auto-approve": "--auto-approve\nSee", "status --config x": "--file specifies",
+		"status --json": "--output json", "apply --verbose": "--full shows", "apply --limit w1": "covers all hosts",
 		"plan --out": "needs an argument",
 	} {
 		out, err := runCLI(strings.Fields(line)...)

@@ -45,7 +45,7 @@ func TestValidate(t *testing.T) {
 		t.Errorf("a bad file as JSON: %s, %v", out, err)
 	}
 	const misspelled = file + "kubelet: {config: {maxpods: 50}}\n"
-	const warning = "-:6:29: kubelet.config.maxpods: no supported version of Kubernetes has such a field, and it is " +
+	const warning = "-:6:29: kubelet.config.maxpods: unknown field in all supported Kubernetes versions, so it is " +
 		"ignored; expected maxPods"
 	if out, err := run(misspelled); err != nil || out != "-: cluster home, 1 host\n" || stderr.String() !=
 		"Warning: "+warning+"\n" {
@@ -79,7 +79,7 @@ func TestNoClusterFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, args := range [][]string{{"validate"}, {"plan"}, {"node", "list"}} {
 		if out, err := runCLI(args...); exitCode(err) != exitUsage ||
-			!strings.Contains(err.Error(), "there is no cluster.yaml here; name a cluster file") {
+			!strings.Contains(err.Error(), "cluster.yaml not found in the current directory") {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
 	}

@@ -56,7 +56,8 @@ func (o operator) checkKubeadm(t *testing.T) {
 	if strings.Contains(expiration, "MISSING") || strings.Contains(expiration, "invalid") {
 		t.Errorf("kubeadm reports missing or invalid certificates:\n%s", expiration)
 	}
-	if plan := o.on(t, "m1", "kubeadm upgrade plan "+nextPatch(t, v)+" 2>&1"); !strings.Contains(plan, "kube-apiserver") ||
+	if plan := o.on(t, "m1", "kubeadm upgrade plan "+nextPatch(t, v)+" 2>&1"); !strings.Contains(plan,
+		"kube-apiserver") ||
 		!strings.Contains(plan, "kubeadm upgrade apply "+nextPatch(t, v)) {
 		t.Errorf("unexpected kubeadm upgrade plan:\n%s", plan)
 	}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/agent"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/ssh"
+)
+
+// memoryCluster runs commands against one in-memory host. It opens no network connection.
+type memoryCluster struct {
+	findings []plan.Finding // reported by every plan
+}
+
+func newMemoryCluster(t *testing.T) *memoryCluster {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"HOME", "XDG_DATA_HOME", "XDG_STATE_HOME"} {
+		t.Setenv(name, t.TempDir())
+	}
+	t.Setenv("SSH_AUTH_SOCK", "")
+	addEmptyBundles(t, "v1.37.1")
+	const file = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\n" +
+		"hosts: [{name: c1, address: 192.0.2.11, roles: [control-plane]}]\n"
+	if err := os.WriteFile(clusterFile, []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, env := &memoryCluster{}, fake.New("c1", nil).Env(nil)
+	const bootID = "/proc/sys/kernel/random/boot_id"
+	if err := env.Files.Write(bootID, resource.Attributes{}, strings.NewReader("boot 1\n")); err != nil {
+		t.Fatal(err)
+	}
+	var agents sync.WaitGroup
+	connect := func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
+		client, server := net.Pipe()
+		agents.Go(func() {
+			// The command sees any error through the stream.
+			_ = agent.Serve(context.Background(), server, agent.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
+		})
+		return client, nil
+	}
+	original := connectOverSSH
+	connectOverSSH = func(*ssh.Dialer, *agent.Binary, func(context.Context, string) ([]byte, error)) converge.Connect {
+		return connect
+	}
+	t.Cleanup(func() {
+		agents.Wait()
+		connectOverSSH = original
+	})
+	return c
+}
+
+// TryLock always succeeds, because only one command runs at a time.
+func (*memoryCluster) TryLock(agent.Holder) (func(), *agent.Holder, error) {
+	return func() {}, nil, nil
+}
+
+func (*memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
+	host := facts.Host{Hostname: "c1", Clock: env.Kernel.Now()}
+	for path, into := range map[string]any{files.IdentityPath: &host.Identity, agent.InventoryFile: &host.Inventory} {
+		r, err := env.Files.Open(path)
+		if err != nil {
+			continue // the first apply creates the file
+		}
+		if err := errors.Join(json.NewDecoder(r).Decode(into), r.Close()); err != nil {
+			return host, err
+		}
+	}
+	host.Identity.Machine = "machine of c1"
+	return host, nil
+}
+
+// run returns everything that a command prints, including its error.
+func (c *memoryCluster) run(line string) (output string, code int) {
+	root := newRoot(func(*bundle.Bundle) converge.Components {
+		return func(converge.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
+	})
+	var out strings.Builder
+	root.SetArgs(strings.Fields(line))
+	root.SetIn(strings.NewReader(""))
+	root.SetOut(&out)
+	root.SetErr(&out)
+	if err := root.Execute(); err != nil {
+		return out.String() + err.Error() + "\n", exitCode(err)
+	}
+	return out.String(), 0
+}
+
+func TestNoOpPrintsOneLine(t *testing.T) {
+	c := newMemoryCluster(t)
+	if out, code := c.run("apply --yes"); code != 0 {
+		t.Fatalf("the first apply exited with %d:\n%s", code, out)
+	}
+	const want = "1 host: nothing to do, everything matches the cluster file.\n"
+	for _, line := range []string{"plan", "apply --yes"} {
+		if out, code := c.run(line); code != 0 || out != want {
+			t.Errorf("%s exited with %d and printed\n%swant\n%s", line, code, out, want)
+		}
+	}
+}
+
+func TestBlockedPlanPrintsItsOwnFix(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.findings = []plan.Finding{{Message: "network.podRanges cannot be changed", Remedy: "Restore the old value",
+		Blocks: true}}
+	for _, line := range []string{"plan", "apply --yes"} {
+		out, code := c.run(line)
+		if code != exitFailed || !strings.Contains(out, "Restore the old value") || strings.Contains(out, "doctor") {
+			t.Errorf("%s exited with %d and printed\n%s", line, code, out)
+		}
+	}
+}
