@@ -78,7 +78,8 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return o, err
 	}
 	_, unmarked := env.Files.Stat(r.To + spareMarker)
-	if taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
+	// Emptying a former root that contains the current one would delete the live data.
+	if taken && unmarked != nil || isWithin(r.To, from) || isWithin(from, r.To) {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
@@ -91,6 +92,8 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	}
 	return o, nil
 }
+
+func isWithin(name, dir string) bool { return strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/") }
 
 func holdsData(env *resource.Env, dir string) (bool, error) {
 	names, err := env.Files.List(dir)

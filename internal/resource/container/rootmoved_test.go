@@ -38,6 +38,8 @@ func TestRootMoves(t *testing.T) {
 		{name: "to a non-empty directory", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
 			err: "must be an empty directory", root: "/old", podsStay: true},
 		{name: "into itself", to: "/old/in", size: "1", err: "outside /old", root: "/old", podsStay: true},
+		{name: "to a former root that contains the current one", to: "/", size: "1", err: "outside /old", root: "/old",
+			podsStay: true, there: map[string]string{"/kubewright-spare-copy": ""}},
 		{name: "to a small disk", to: "/new", size: "999999999", err: "are free", root: "/old", podsStay: true},
 		{name: "to a disk that would be full", to: "/new", size: "1", disk: 1 << 50, err: "15 %", root: "/old",
 			podsStay: true},
