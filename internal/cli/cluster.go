@@ -33,8 +33,8 @@ import (
 // clusterFile is the default name of the cluster file.
 const clusterFile = "cluster.yaml"
 
-// connectOverSSH starts agents on hosts. Tests replace it to run the agents in memory.
-var connectOverSSH = converge.OverSSH
+// connectKey is the key of a converge.Connect in a command's context. Tests set one to run agents in memory.
+type connectKey struct{}
 
 // clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
 type clusterFlags struct {
@@ -248,7 +248,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if name, err := os.Hostname(); err == nil {
 		from = name
 	}
-	o.Connect, o.Events = connectOverSSH(dialer, binary, asking.sudo(f.sudoCommand)), w.events
+	o.Connect, o.Events = converge.OverSSH(dialer, binary, asking.sudo(f.sudoCommand)), w.events
+	if connect, ok := ctx.Value(connectKey{}).(converge.Connect); ok {
+		o.Connect = connect
+	}
 	o.Holder = agent.Holder{Run: w.runID, Who: me, From: from, Since: time.Now(), Doing: doing + " " + w.cluster.Name}
 	w.Session, err = converge.Open(ctx, o)
 	if err != nil {

@@ -20,12 +20,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/ssh"
 )
 
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
 type memoryCluster struct {
 	findings []plan.Finding // reported by every plan
+	connect  converge.Connect
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {
@@ -47,7 +47,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 		t.Fatal(err)
 	}
 	var agents sync.WaitGroup
-	connect := func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
+	c.connect = func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
 		client, server := net.Pipe()
 		agents.Go(func() {
 			// The command sees any error through the stream.
@@ -55,14 +55,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 		})
 		return client, nil
 	}
-	original := connectOverSSH
-	connectOverSSH = func(*ssh.Dialer, *agent.Binary, func(context.Context, string) ([]byte, error)) converge.Connect {
-		return connect
-	}
-	t.Cleanup(func() {
-		agents.Wait()
-		connectOverSSH = original
-	})
+	t.Cleanup(agents.Wait)
 	return c
 }
 
@@ -96,7 +89,7 @@ func (c *memoryCluster) run(line string) (output string, code int) {
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	if err := root.Execute(); err != nil {
+	if err := root.ExecuteContext(context.WithValue(context.Background(), connectKey{}, c.connect)); err != nil {
 		return out.String() + err.Error() + "\n", exitCode(err)
 	}
 	return out.String(), 0
