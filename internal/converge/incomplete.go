@@ -32,7 +32,7 @@ func (e *IncompleteError) Error() string {
 		}
 	}
 	for _, f := range e.Result.Failed {
-		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, f.Step.Name, f.Err))
+		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
 	}
 	lines = append(lines, describeSkipped(e.Result.Skipped)...)
 	if len(lines) == 0 {
@@ -54,7 +54,7 @@ func describeSkipped(all []run.Failure) []string {
 		if steps[why] == nil {
 			reasons = append(reasons, why)
 		}
-		steps[why] = append(steps[why], f.Step.String())
+		steps[why] = append(steps[why], f.Step.Display())
 	}
 	for i, why := range reasons {
 		names := steps[why]

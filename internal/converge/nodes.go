@@ -136,8 +136,8 @@ func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan st
 	case len(result.Failed) > 0:
 		return fmt.Errorf("%s: %w", result.Failed[0].Step.Host, result.Failed[0].Err)
 	case len(result.Skipped) > 0:
-		return fmt.Errorf("%s: %s: not started: %w", result.Skipped[0].Step.Host, result.Skipped[0].Step.Name,
-			result.Skipped[0].Err)
+		return fmt.Errorf("%s: %s: skipped: %w", result.Skipped[0].Step.Host,
+			plan.DisplayName(result.Skipped[0].Step.Name), result.Skipped[0].Err)
 	}
 	return nil
 }
