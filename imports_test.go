@@ -11,7 +11,7 @@ import (
 
 const module = "github.com/kubewright/kubewright/"
 
-// layers lists the package layers from top to bottom, as CONTRIBUTING describes them. A package may import only from
+// layers lists the package layers from top to bottom, as the architecture page does. A package may import only from
 // layers below its own. An entry covers a package and its subpackages, which may import each other. With the suffix /*,
 // each subpackage is a separate entry.
 var layers = [][]string{

@@ -1,5 +1,5 @@
 // Package e2e tests user workflows with the real program on local machines. It needs root and the Debian packages that
-// `make test` installs. CONTRIBUTING explains how to debug a test.
+// `make test` installs. See docs/development/writing-tests.md.
 package e2e
 
 import (

@@ -20,7 +20,7 @@ func TestSourceIsAsReleased(t *testing.T) {
 			sum.Write(files[name])
 		}
 		if got := fmt.Sprintf("%.8x", sum.Sum(nil)); got != want {
-			t.Errorf("the source of %s has the digest %s, not %s; see CONTRIBUTING.md", component, got, want)
+			t.Errorf("the source of %s has the digest %s, not %s; see docs/development/bundle-sources.md", component, got, want)
 		}
 	}
 }
