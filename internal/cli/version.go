@@ -14,7 +14,8 @@ import (
 
 // programVersion is the output of the version command.
 type programVersion struct {
-	// Version is the module version, such as "v1.2.3", or "(devel)" for a build from an untagged checkout.
+	// Version is the module version, such as "v1.2.3". It is a pseudo-version for a build from an untagged commit, and
+	// "(devel)" for a build without version control information.
 	Version  string `json:"version"`
 	Commit   string `json:"commit,omitempty"` // ends in "+dirty" if there were uncommitted changes
 	Go       string `json:"go"`

@@ -35,7 +35,8 @@ var (
 var (
 	KeysPlaced = plan.Goal{Name: "CA keys on all control planes"}          // authority
 	KeysKept   = plan.Goal{Name: "CA keys on a control plane", AtLeast: 1} // authority
-	// authority, unless the key record is about to advance to its next stage
+	// KeysRecorded is provided by the authority component, except in a round that advances a key rotation to its next
+	// stage.
 	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
 	// every component that reads keys (see Context.KeysInUse)
 	KeysInUse     = plan.Goal{Name: "keys of this stage in use"}

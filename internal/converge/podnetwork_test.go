@@ -183,7 +183,8 @@ func TestAwaitPods(t *testing.T) {
 		name string
 		// until is how long the node stays broken.
 		until time.Duration
-		// then modifies the world from the second attempt on, and always from the first.
+		// then and always are optional functions that modify the simulated cluster. The test calls then in every
+		// attempt except the first, and calls always in every attempt.
 		then, always func(w *world)
 		// least and most bound the duration. want is a substring of the error, if there is one.
 		least, most time.Duration

@@ -82,7 +82,8 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 			moves, findings = append(moves, m), append(findings, r.announce(m)...)
 		}
 	}
-	// Make no move until all control planes have the current record.
+	// Do not advance any key rotation until all control plane nodes have the current version of the key record, the
+	// file that stores the rotation state.
 	if state, at := keyState(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
 		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, findings

@@ -108,8 +108,8 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
 }
 
-// blockers returns the reasons why a move has to wait. The move also waits if a query about users of the old key
-// failed.
+// blockers returns the reasons why a key rotation cannot advance to its next stage yet. A failed query for clients that
+// still use the old key is also such a reason.
 func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
 	w := &rotationBlockers{move: m}

@@ -90,8 +90,11 @@ func deviceGuard() asm.Instructions {
 	// Device numbers from Linux's Documentation/admin-guide/devices.txt.
 	const (
 		memory, terminals, firstPty, lastPty, misc = 1, 5, 136, 143, 10
-		mem, kmem, port                            = 1, 2, 4  // minors of memory that expose the container host
-		tun, fuse                                  = 200, 229 // minors of misc
+		// Minor numbers of /dev/mem, /dev/kmem and /dev/port. Opening these devices is denied, because they expose the
+		// container host's memory and I/O ports.
+		mem, kmem, port = 1, 2, 4
+		// Minor numbers of /dev/net/tun and /dev/fuse, the only misc devices that may be opened.
+		tun, fuse = 200, 229
 	)
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, access, asm.Word),

@@ -10,7 +10,7 @@ import (
 // Goal is a named state that steps can wait for without knowing which steps provide it. Goals are compared by value, so
 // all uses of a goal must set the same fields.
 type Goal struct {
-	// Name is shown to users, for example "etcd member".
+	// Name is the name of the goal that users see, such as "API server".
 	Name string
 	// Host is the host that the goal concerns. It is empty for a cluster-wide goal.
 	Host string
@@ -79,8 +79,8 @@ func (s *Step) stop(provider Step) {
 func (s *Step) restart(provider Step, awaited bool) {
 	s.stop(provider)
 	for _, p := range provider.Ensures {
-		// A Follower probe checks a resource that the provider may not have written yet, unless the provider runs
-		// first.
+		// Skip a health probe that depends on a resource of the providing step (a resource.Follower), unless that step
+		// runs before s. The resource might not be written yet, so the probe could not pass.
 		if _, follows := p.(resource.Follower); !follows || awaited {
 			s.Restores = append(s.Restores, p)
 		}

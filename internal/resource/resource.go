@@ -117,8 +117,8 @@ type Triggered interface {
 	// Ran reports whether the resource was running when it was observed before the first Apply. A zero Observed means
 	// that it was already in the desired state.
 	Ran(previous Observed) bool
-	// Refire makes a running resource pick up its current inputs. It is called when an input was undone after the
-	// resource.
+	// Refire makes a running resource pick up its current inputs, for example by restarting. The agent calls it when it
+	// removes the resource, if the resource has triggers and Ran reports true.
 	Refire(ctx context.Context, env *Env) error
 }
 

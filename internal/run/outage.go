@@ -44,7 +44,8 @@ type gate struct {
 type service struct {
 	// holder is the previously healthy instance that is being disrupted. There is at most one.
 	holder string
-	// steps holds the instance of each admitted step that has not ended.
+	// steps maps each unfinished step that was allowed to interrupt this service to the name of the service instance
+	// that the step interrupts.
 	steps map[*node]string
 	// stopped holds the instances that were healthy until this run disrupted them.
 	stopped map[string]bool

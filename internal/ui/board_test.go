@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "regenerate the golden files")
 
 var begin = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
-// story feeds events to a board and keeps a fake clock.
+// story is a test fixture that sends a run's events, timed by a fake clock, to the state of the live progress display.
 type story struct {
 	*board
 	now time.Time

@@ -187,7 +187,8 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		f.on(t, "m1", "apt-get check && dpkg --audit")
 		apply(step, later)
 	}
-	// The first release did not record names.
+	// Simulate a host set up by the first Kubewright release, which did not record the names of the requested packages
+	// in packages.json.
 	f.on(t, "m1", `cd /var/lib/kubewright && sed -i 's/"names":[^]]*],//' packages.json && mkdir replaced &&
 mv /srv/keeper.deb replaced/systemd-timesyncd.deb && : >/srv/Packages`)
 	if err := client.Reset(t.Context(), progress); err != nil {

@@ -12,7 +12,8 @@ import (
 func TestRefusals(t *testing.T) {
 	before := traces(t)
 	set := newFixture(t, "refused").Name()
-	// With an empty PATH, only /usr/sbin is searched, which the program always adds.
+	// PATH names only an empty directory, so kubewright finds tools only in /usr/sbin and /sbin, which it always
+	// appends.
 	bare := exec.CommandContext(t.Context(), kubewright, "machines", "--set", set, "up")
 	bare.Env = []string{"PATH=" + t.TempDir()}
 	out, err := bare.CombinedOutput()

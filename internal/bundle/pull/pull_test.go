@@ -244,7 +244,8 @@ func TestRefusals(t *testing.T) {
 			if list, err := store.List(t.Context()); err != nil || len(list) > 0 {
 				t.Errorf("the store has %v, %v", list, err)
 			}
-			// one fails before it is stored, the other after
+			// A failed pull must not prevent a later one. The changed layer is rejected before its blob is stored, and
+			// the substituted kubelet after its blob is stored.
 			if name == "changed layer" || name == "other kubelet" {
 				u.Set(nil)
 				runPull(t, store, o, "")

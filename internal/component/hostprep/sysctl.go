@@ -125,7 +125,8 @@ var parameters = []parameter{
 //   - net.core.rps_sock_flow_entries=8192 (B) has no effect unless each NIC queue is also configured.
 //   - net.core.dev_weight_tx_bias=1 (B) is the default. fs.may_detach_mounts=1 (C) exists only in the RHEL 7 kernel.
 
-// vipParameters holds the parameter for hosts that can hold the virtual IP, keyed by whether that address is IPv4.
+// vipParameters holds the sysctl that lets a load balancer listen on the virtual IP while another host has that
+// address. The map key is true for an IPv4 address and false for IPv6.
 var vipParameters = map[bool]parameter{
 	true: {"net.ipv4.ip_nonlocal_bind", "1",
 		"Balancers listen at the address that wanders before their host holds it.", "C", "", "", false},

@@ -20,7 +20,8 @@ import (
 type Worker struct {
 	Node *corev1.Node
 	Pods []Pod
-	// Removable is set if the host has no other role.
+	// Removable is true if the node may be suggested for removal from the cluster when it is idle. This requires that
+	// worker is the host's only role.
 	Removable bool
 }
 

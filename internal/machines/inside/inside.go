@@ -243,7 +243,7 @@ func hideHostKernel() error {
 	return os.RemoveAll(dir)
 }
 
-// networkDefaults resets the settings that a new network namespace inherits from the container host
+// networkDefaults turns off IPv4 forwarding, which a new network namespace can inherit from the container host
 // (net.core.devconf_inherit_init_net).
 func networkDefaults() error {
 	for _, conf := range []string{"all", "default"} {

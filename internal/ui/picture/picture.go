@@ -51,7 +51,7 @@ const (
 	maxFailures  = 20 // distinct failures
 	maxNames     = 8  // host or step names per line
 	maxResources = 12 // resources per step
-	maxSaid      = 6  // most recent waits of a step, or messages of a connection
+	maxSaid      = 6  // maximum waits shown per step, or messages per connection; the newest are kept
 	maxCompared  = 12 // steps in the comparison table
 	maxLongest   = 3  // critical steps named in the sentence at the top
 	maxParts     = 3  // resources per critical step
