@@ -22,6 +22,9 @@ OWN_MODULES = calico etcd/diskpriority
 # The versions of Kubernetes that the tests use, one patch apart. test/long.yaml names the older minor versions.
 VERSIONS = v1.37.1 v1.37.3
 
+# The version that the benchmark of a minor upgrade starts from.
+OLDER_VERSION = v1.36.8
+
 # Building, linting and testing with the same settings compiles each package only once.
 GOENV = CGO_ENABLED=0 GOFLAGS="$(strip $(GOFLAGS) -trimpath)"
 
