@@ -85,8 +85,8 @@ func updateRecord(path string, tests []test, name string, result row) error {
 		return err
 	}
 	if !result.passed() {
-		// A test that fails early says little about the time that it needs to pass.
-		result.duration = max(result.duration, r.row(name).duration)
+		// Neither an early failure nor a timeout tells how long the test needs to pass.
+		result.duration = r.row(name).duration
 	}
 	r[name] = result
 	if err := os.WriteFile(path+".new", []byte(r.format(tests)), 0o644); err != nil {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // project is a real Git repository with a catalog of shell commands.
@@ -112,6 +113,19 @@ func TestBudgetSkipsLongTests(t *testing.T) {
 	p.expect("status", true, "not in this repository")
 	p.expect("stale 10", true, "1 passed, 0 failed, 1 not run")
 	p.expectCommits(map[string]string{"slow": "0123456789ab", "fast": commit})
+}
+
+// A timeout must not make a test look too long for every later budget.
+func TestFailureKeepsTheDuration(t *testing.T) {
+	path, tests := filepath.Join(t.TempDir(), "passed.tsv"), []test{{Name: "a"}}
+	for _, result := range []row{{"0123456789ab", time.Minute}, {failedMark, time.Hour}} {
+		if err := updateRecord(path, tests, "a", result); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if rows, err := readRecord(path); err != nil || rows["a"] != (row{failedMark, time.Minute}) {
+		t.Errorf("got %v, %v", rows, err)
+	}
 }
 
 // cancelOnRun cancels a context when the runner announces a test.

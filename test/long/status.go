@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// assumedDuration is the expected duration of a test that has never run.
+// assumedDuration is the expected duration of a test that has never passed.
 const assumedDuration = 10 * time.Minute
 
 // state tells whether the last result of a test still applies. The most urgent state comes first.
@@ -45,10 +45,6 @@ type assessment struct {
 
 // fits reports whether the test is expected to finish in the remaining time.
 func (a assessment) fits(remaining time.Duration) bool {
-	if a.state == failed {
-		// The test may never have reached its end.
-		return max(a.duration, assumedDuration) <= remaining
-	}
 	return cmp.Or(a.duration, assumedDuration) <= remaining
 }
 

@@ -38,8 +38,7 @@ func TestFits(t *testing.T) {
 		{stale, 3 * time.Minute, 2 * time.Minute, false},
 		{stale, 0, 2 * time.Minute, false},
 		{stale, 0, assumedDuration, true},
-		{failed, time.Second, 2 * time.Minute, false},
-		{failed, time.Second, assumedDuration, true},
+		{failed, time.Minute, 2 * time.Minute, true},
 	} {
 		if got := (assessment{state: c.state, duration: c.duration}).fits(c.remaining); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
