@@ -22,7 +22,7 @@ setups:
 # Names for sets of paths, for use in covers.
 areas:
   all: [api, cmd, internal, distro, go.mod]
-  engine: [internal/run, internal/plan, internal/agent, internal/converge]
+  engine: [internal/run, internal/plan, internal/agent, internal/converge, internal/timing]
   bundle: [internal/bundle, distro]
   hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
     internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/agent]
@@ -36,7 +36,7 @@ areas:
   runtime: [internal/component/runtime, internal/resource/container, distro/containerd, distro/cri-o, distro/docker]
   registry: [internal/registry, internal/component/registry, internal/component/loadbalancer, distro/registry]
   backup: [internal/backup, internal/component/backups, internal/converge]
-  renewal: [internal/renewal, internal/component/renewals, internal/pki, internal/resource/credential]
+  renewal: [internal/renewal, internal/component/renewals, internal/pki, internal/resource/credential, internal/timing]
   keys: [internal/rotation, internal/pki, internal/component/authority, internal/resource/credential, internal/converge]
 
 # name       a function in test/e2e, or any name if run is set
@@ -149,6 +149,7 @@ tests:
   - name: TestPackagesBecomeImages
     needs: [bundles]
     covers: [hosts, endpoint, bundle, test/e2e/distributions_test.go]
+    realTimes: true
   - name: TestPastIsTold
     needs: [bundles]
     covers: [hosts, runtime, test/e2e/past_test.go]
@@ -159,7 +160,8 @@ tests:
   # Failures and changes of members
   - name: TestSafety
     needs: [bundles]
-    covers: [engine, etcd, internal/component/leave, test/e2e/safety_test.go]
+    covers: [engine, etcd, internal/component/leave, test/e2e/safety_test.go,
+      test/e2e/onememberatatime_test.go, test/e2e/stale_test.go, test/e2e/unmounted_test.go]
     realTimes: true
   - name: TestMembersComeAndGo
     needs: [bundles]
@@ -171,16 +173,16 @@ tests:
     realTimes: true
   - name: TestMembersKilled
     needs: [bundles]
-    covers: [engine, etcd, internal/component/leave, test/e2e/memberskilled_test.go]
+    covers: [engine, etcd, internal/component/leave, test/e2e/memberskilled_test.go, test/e2e/kills_test.go]
   - name: TestUnlucky
     needs: [bundles]
-    covers: [engine, etcd, test/e2e/unlucky_test.go]
+    covers: [engine, etcd, test/e2e/unlucky_test.go, test/e2e/kills_test.go]
   - name: TestDisturbed
     needs: [bundles]
     covers: [engine, etcd, test/e2e/unlucky_test.go]
   - name: TestChaos
     needs: [bundles]
-    covers: [engine, etcd, test/e2e/chaos_test.go]
+    covers: [engine, etcd, test/e2e/chaos_test.go, test/e2e/kills_test.go]
   - name: TestFullEtcd
     needs: [bundles]
     covers: [etcd, test/e2e/fulletcd_test.go]
@@ -287,10 +289,10 @@ tests:
   # Backups
   - name: TestBackups
     needs: [bundles]
-    covers: [backup, etcd, test/e2e/backup_test.go]
+    covers: [backup, etcd, test/e2e/backup_test.go, test/e2e/backup_forged_test.go, test/e2e/backupopen_test.go]
   - name: TestRestore
     needs: [bundles]
-    covers: [backup, etcd, test/e2e/backup_test.go]
+    covers: [backup, etcd, test/e2e/backup_test.go, test/e2e/sequence_test.go, test/e2e/backup_forged_test.go]
 
   # Certificates and keys
   - name: TestRenewal
@@ -314,7 +316,7 @@ tests:
     covers: [keys, test/e2e/ownkeys_test.go]
   - name: TestSingleKeys
     needs: [bundles]
-    covers: [keys, test/e2e/ownkeys_test.go]
+    covers: [keys, test/e2e/ownkeys_test.go, test/e2e/sequence_test.go]
   - name: TestRotationRestored
     needs: [bundles]
     covers: [keys, backup, test/e2e/rotation_test.go]
@@ -326,7 +328,7 @@ tests:
     realTimes: true
   - name: TestUpgradeKilled
     needs: [bundles]
-    covers: [all, test/e2e/upgrade_test.go]
+    covers: [all, test/e2e/upgrade_test.go, test/e2e/kills_test.go]
   - name: TestBrokenBundle
     needs: [bundles]
     covers: [all, test/e2e/brokenbundle_test.go]

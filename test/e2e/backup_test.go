@@ -266,8 +266,9 @@ func TestRestore(t *testing.T) {
 	f := newFixture(t, "restore")
 	f.machines(t, "up", "--count", "8")
 	r := newRestored(t, newOperator(t, f, ""))
-	r.inSequence(t, part{"bad backups", r.refuseBadBackups}, part{"killed", r.restoreWithKills},
-		part{"other topologies", r.restoreOntoOtherHosts})
+	// The last part fills a disk, which can leave the node with DiskPressure.
+	r.inSequence(t, part{"killed", r.restoreWithKills}, part{"other topologies", r.restoreOntoOtherHosts},
+		part{"bad backups", r.refuseBadBackups})
 }
 
 // restored is a cluster with a backup, used to check the state after restoring that backup.

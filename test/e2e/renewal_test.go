@@ -82,7 +82,9 @@ func TestUntouched(t *testing.T) {
 	defer tick.Stop()
 	for start := time.Now(); time.Since(start) < *untouched; <-tick.C {
 		for _, m := range o.names(t) {
-			o.validFor(t, m, ourLeaves+" "+kubeletsOwn, time.Minute)
+			o.validFor(t, m, ourLeaves, time.Minute)
+			// A kubelet may rotate a certificate when only 90 seconds are left.
+			o.validFor(t, m, kubeletsOwn, 15*time.Second)
 			// These requests use the certificates of etcd, the kubelet and the front proxy.
 			for _, args := range []string{"get --raw /api/v1/nodes/" + m + "/proxy/healthz", "top nodes"} {
 				if r := o.try(t, "m1", kubectl+args); r.ExitCode != 0 {
