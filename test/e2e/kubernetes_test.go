@@ -185,7 +185,7 @@ func (o operator) checkUserAccess(t *testing.T) {
 	}
 }
 
-// workload is what a user would try first: a Deployment on different nodes behind a Service, and a StatefulSet.
+// workload holds a typical first application: a Deployment on different nodes behind a Service, and a StatefulSet.
 const workload = `
 apiVersion: apps/v1
 kind: Deployment
