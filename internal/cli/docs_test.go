@@ -3,80 +3,13 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
 )
-
-// needNothing lists the commands that work without machines, whose examples in the manual are executed. A command line
-// belongs to the longest matching prefix in this list or in needMachines.
-var needNothing = []string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help", "import",
-	"init", "node add", "node remove", "node replace", "runs", "schema", "size", "validate", "version"}
-
-// needMachines lists all other commands, each with the test in test/e2e that runs it.
-var needMachines = []struct{ command, test string }{
-	{"apply", "TestCluster"},
-	{"authorize", "TestAuthorize"},
-	{"backup get", "TestBackups"},
-	{"backup list", "TestBackups"},
-	{"backup now", "TestBackups"},
-	{"backup open", "TestBackups"},
-	{"backup recover", "TestBackups"},
-	{"backup show", "TestBackups"},
-	{"backup test", "TestBackups"},
-	{"bundle build", "TestBundles"},
-	{"bundle export", "TestExportedBundle"},
-	{"bundle import", "TestExportedBundle"},
-	{"bundle prune", "TestExportedBundle"},
-	{"bundle push", "TestThirdReference"},
-	{"bundle pull", "TestPulledBundle"},
-	{"bundle show", "TestBundles"},
-	{"bundle unpack", "TestBundles"},
-	{"bundle verify", "TestBundles"},
-	{"certificates", "TestRotation"},
-	{"check", "TestCluster"},
-	{"doctor", "TestCluster"},
-	{"etcd recover", "TestMembersComeAndGo"},
-	{"init --from-machines", "TestCluster"},
-	{"init --look", "TestCluster"},
-	{"join-command", "TestCluster"},
-	{"kubeconfig", "TestCluster"},
-	{"logs", "TestCluster"},
-	{"machines cut", "TestMachines"},
-	{"machines down", "TestMachines"},
-	{"machines heal", "TestMachines"},
-	{"machines kill", "TestMachines"},
-	{"machines limit", "TestMachines"},
-	{"machines list", "TestMachines"},
-	{"machines reset", "TestMachines"},
-	{"machines restart", "TestMachines"},
-	{"machines ssh", "TestMachines"},
-	{"machines start", "TestMachines"},
-	{"machines stop", "TestMachines"},
-	{"machines up", "TestMachines"},
-	{"network routes", "TestCluster"},
-	{"node cordon", "TestCluster"},
-	{"node drain", "TestCluster"},
-	{"node list", "TestCluster"},
-	{"node uncordon", "TestCluster"},
-	{"plan", "TestCluster"},
-	{"recover-config", "TestMembersComeAndGo"},
-	{"recover-config --last-healthy", "TestBadSettings"},
-	{"reset", "TestApply"},
-	{"restore", "TestBackups"},
-	{"runs show", "TestApply"},
-	{"status", "TestCluster"},
-	{"support-bundle", "TestCluster"},
-}
 
 // programs lists the other programs that examples in the manual may call.
 var programs = []string{"apt-get", "cd", "cp", "crictl", "export", "git", "journalctl", "jq", "kubeadm", "kubectl",
@@ -128,30 +61,23 @@ func accepts(words []string, arguments bool) error {
 	return errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 }
 
-// group classifies a command line. It reports whether the command runs without machines, which end-to-end test runs it
-// otherwise, and whether it is listed at all.
-func group(words []string) (runs bool, test string, known bool) {
-	longest := 0
-	consider := func(command, t string) {
-		begin := strings.Fields(command)
-		if len(begin) > longest && len(words) >= len(begin) && slices.Equal(words[:len(begin)], begin) {
-			longest, runs, test, known = len(begin), t == "", t, true
-		}
+// needsNoMachines reports whether a command line works without hosts, bundles or earlier runs.
+func needsNoMachines(words []string) bool {
+	line := strings.Join(words, " ") + " "
+	switch {
+	case len(words) == 0, slices.Contains(words, "--help"):
+		return true
+	case strings.HasPrefix(line, "runs show "), slices.Contains(words, "--from-machines"),
+		slices.Contains(words, "--look"):
+		return false
 	}
-	for _, command := range needNothing {
-		consider(command, "")
-	}
-	for _, c := range needMachines {
-		consider(c.command, c.test)
-	}
-	if len(words) == 0 || slices.Contains(words, "--help") {
-		return true, "", true
-	}
-	return runs, test, known
+	return slices.ContainsFunc([]string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help",
+		"import", "init", "node add", "node remove", "node replace", "runs", "schema", "size", "validate", "version"},
+		func(command string) bool { return strings.HasPrefix(line, command+" ") })
 }
 
-// Every command in the manual is valid. Commands that need no machines are executed, and each of the others has an
-// end-to-end test.
+// Every command in the manual is valid. Those that need no machines are executed here; TestCluster in test/e2e checks
+// that every command has an end-to-end run.
 func TestDocumentedCommands(t *testing.T) {
 	example := exampleFile(t)
 	sources, err := filepath.Abs("../importer/testdata")
@@ -192,11 +118,7 @@ func TestDocumentedCommands(t *testing.T) {
 							words[1] = found[0]
 						}
 					}
-					switch runs, _, known := group(words); {
-					case !known:
-						t.Errorf("line %d: kubewright %s is in neither needNothing nor needMachines",
-							c.line, strings.Join(words, " "))
-					case runs:
+					if needsNoMachines(words) {
 						ran++
 						execute(t, c, words, example)
 					}
@@ -267,93 +189,4 @@ func TestAccepts(t *testing.T) {
 	if err := accepts([]string{"bundle", "import"}, false); err != nil {
 		t.Errorf("without its arguments: %v", err)
 	}
-}
-
-func TestGroup(t *testing.T) {
-	for words, want := range map[string]string{
-		"init --hosts 10.0.0.1": "", "init --from-machines": "TestCluster", "runs": "", "runs show": "TestApply",
-		"machines up --help": "", "bundle list": "", "plan": "TestCluster", "bundle": "unknown",
-	} {
-		runs, test, known := group(strings.Fields(words))
-		if !known {
-			test = "unknown"
-		}
-		if test != want || runs != (want == "") {
-			t.Errorf("%s: %t, %q, %t", words, runs, test, known)
-		}
-	}
-}
-
-// Each test in needMachines exists and mentions its command in a string literal, either directly or in a function that
-// it calls.
-func TestEndToEndTestsRunDocumentedCommands(t *testing.T) {
-	files, err := filepath.Glob(repository + "/test/e2e/*_test.go")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("there are no end-to-end tests: %v", err)
-	}
-	// For each function: the identifiers that it uses, and the words in its string literals.
-	names, texts := map[string][]string{}, map[string][]string{}
-	for _, file := range files {
-		f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range f.Decls {
-			d, ok := d.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			ast.Inspect(d, func(n ast.Node) bool {
-				switch n := n.(type) {
-				case *ast.Ident:
-					names[d.Name.Name] = append(names[d.Name.Name], n.Name)
-				case *ast.BasicLit:
-					if s, err := strconv.Unquote(n.Value); err == nil {
-						texts[d.Name.Name] = append(texts[d.Name.Name], strings.Fields(s)...)
-					}
-				}
-				return true
-			})
-		}
-	}
-	for _, c := range needMachines {
-		if texts[c.test] == nil {
-			t.Errorf("%s is listed for kubewright %s but does not exist", c.test, c.command)
-			continue
-		}
-		words := strings.Fields(c.command)
-		word := words[len(words)-1]
-		seen := map[string]bool{}
-		var mentions func(function string) bool
-		mentions = func(function string) bool {
-			if seen[function] {
-				return false
-			}
-			seen[function] = true
-			return slices.Contains(texts[function], word) ||
-				slices.ContainsFunc(names[function], func(n string) bool { return texts[n] != nil && mentions(n) })
-		}
-		if !mentions(c.test) {
-			t.Errorf("%s is listed for kubewright %s but does not mention it", c.test, c.command)
-		}
-		if err := accepts(words, false); err != nil {
-			t.Errorf("%s is listed for kubewright %s: %v", c.test, c.command, err)
-		}
-	}
-}
-
-// Every visible command is in needNothing or needMachines, so that the manual can use it in examples.
-func TestEveryCommandIsInAGroup(t *testing.T) {
-	var visit func(c *cobra.Command, words []string)
-	visit = func(c *cobra.Command, words []string) {
-		for _, sub := range c.Commands() {
-			if !sub.Hidden {
-				visit(sub, append(slices.Clone(words), sub.Name()))
-			}
-		}
-		if _, _, known := group(words); !known && !c.HasSubCommands() {
-			t.Errorf("kubewright %s is in neither needNothing nor needMachines", strings.Join(words, " "))
-		}
-	}
-	visit(newRoot(nil), nil)
 }
