@@ -38,7 +38,8 @@ func newAgent() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// Install before sending the greeting: after that, the client may be deleting the agent's directory.
+			// Install the agent binary before sending the greeting, because afterwards the client may be deleting the
+			// agent's directory.
 			if err := agent.Install(c.Context(), agent.Home); err != nil {
 				fmt.Fprintln(os.Stderr, "Warning:", err)
 			}

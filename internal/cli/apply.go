@@ -119,7 +119,9 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 	if err == nil && f.output == "text" && !nothing {
 		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. For timings, run: kubewright runs show %s\n",
 			ui.Seconds(time.Since(start)), w.runID)
-		for _, next := range w.ToInstall() { // printed last to be seen; an empty plan has already shown it
+		// The components that the user must still install are printed last, to be seen. An empty plan has already
+		// listed them.
+		for _, next := range w.ToInstall() {
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 		}
 	}

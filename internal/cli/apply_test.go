@@ -105,8 +105,8 @@ func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
 	}
 }
 
-// The rollback hint appears only if a healthy cluster file is stored and a step failed. Unreachable hosts are not
-// caused by the file.
+// A failed apply suggests a rollback only if a healthy cluster file is stored and a step failed. A rollback does not
+// help with unreachable hosts.
 func TestWayBack(t *testing.T) {
 	failed := run.Result{Failed: []run.Failure{{Step: plan.StepID{Host: "cp1", Name: "control plane"},
 		Err: errors.New("no")}}}
@@ -169,8 +169,8 @@ func terminal(t *testing.T, typed string) *os.File {
 	return screen
 }
 
-// A normal plan needs a yes/no confirmation. A plan with overridden refusals needs the cluster name, even if it was
-// saved.
+// A normal plan needs a yes/no confirmation. A destructive plan that --force allows needs the typed cluster name, even
+// if the plan was saved.
 func TestAgree(t *testing.T) {
 	step := plan.StepChange{Changes: []plan.ResourceChange{{Resource: resource.ID{Kind: "host", Name: "w1"},
 		Action: plan.Remove}}}

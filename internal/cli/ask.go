@@ -31,7 +31,7 @@ func requireInteractive(c *cobra.Command, output string) error {
 // errNonInteractive means that a prompt is needed in a non-interactive run.
 var errNonInteractive = errors.New("cannot prompt in a non-interactive run")
 
-// ask prompts with a yes/no question. It returns declined for any answer other than yes.
+// ask prompts with a yes/no question. For any answer other than yes, it returns the error passed as declined.
 func ask(c *cobra.Command, question string, declined error) error {
 	return askFor(c, question+" [y/N] ", declined, func(answer string) bool {
 		a := strings.ToLower(answer)
@@ -39,7 +39,8 @@ func ask(c *cobra.Command, question string, declined error) error {
 	})
 }
 
-// askFor prompts for one line of input. It returns declined unless consent accepts the answer.
+// askFor prompts for one line of input. If the consent function rejects the answer, askFor returns the error passed as
+// declined.
 func askFor(c *cobra.Command, question string, declined error, consent func(answer string) bool) error {
 	in, ok := terminalInput(c)
 	if !ok {
@@ -47,7 +48,7 @@ func askFor(c *cobra.Command, question string, declined error, consent func(answ
 	}
 	fmt.Fprint(c.ErrOrStderr(), question)
 	answers := make(chan string, 1)
-	go func() { // may run until exit: a terminal read cannot be canceled
+	go func() { // This goroutine may run until the program exits, because a terminal read cannot be canceled.
 		answer, err := bufio.NewReader(in).ReadString('\n')
 		if err != nil {
 			answer = ""

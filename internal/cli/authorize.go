@@ -18,8 +18,9 @@ import (
 
 // authorization is the result of the authorize command for one host.
 type authorization struct {
-	Host      string `json:"host"`
-	Installed string `json:"installed,omitempty"` // key fingerprint; empty if no key had to be installed
+	Host string `json:"host"`
+	// Installed is the fingerprint of the installed SSH key, or empty if the host already accepted a key.
+	Installed string `json:"installed,omitempty"`
 	Error     string `json:"error,omitempty"`
 }
 

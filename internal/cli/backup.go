@@ -43,7 +43,7 @@ func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *strin
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
 }
 
-// withBackups connects to the control plane nodes of a cluster and calls do.
+// withBackups connects to the control plane nodes of a cluster and passes the session to the callback.
 func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *clusterSession) error) error {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {

@@ -65,7 +65,8 @@ func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path s
 	return file.CloseAtomicallyReplace()
 }
 
-// withDownloadedBackup downloads a backup into a temporary file, which exists while use runs.
+// withDownloadedBackup downloads a backup into a temporary file, calls the callback with its path, and then deletes the
+// file.
 func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.KeptBackup,
 	use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
@@ -80,8 +81,8 @@ func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.Kep
 	return use(path)
 }
 
-// tryIdentity opens a backup on the workstation with the user's key file, and reads all of it. It also checks that the
-// key file alone can verify the backup, as it must when no control plane is left.
+// tryIdentity decrypts a whole backup on the workstation with the user's key file. It also checks that the key file
+// alone can verify the backup's signature, which a restore needs when all control plane nodes are lost.
 func tryIdentity(ctx context.Context, w *clusterSession, name,
 	identity string) (i backup.Info, warnings []string, err error) {
 	keys, err := readKeyFile(identity)

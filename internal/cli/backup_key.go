@@ -38,7 +38,8 @@ example after the first apply, use --record-signer.`,
 		if err != nil {
 			return err
 		}
-		// The key is often created before the cluster, and is useful without the signer.
+		// A backup key is often created before the cluster exists, so failing to record the cluster's public signing
+		// key in the key file is not an error.
 		if _, err := os.Stat(*file); err != nil && *file != "-" {
 			fmt.Fprintf(c.ErrOrStderr(), "Once the cluster is running, run %s.\n", recordCommand(path))
 		} else if err := recordSigner(c, f, *file, path); err != nil {
@@ -70,12 +71,13 @@ func createBackupKey(path string) (string, error) {
 	return public, writePrivate(path, key)
 }
 
-// recordCommand returns the quoted command that records the cluster's signer in a key file.
+// recordCommand returns the quoted command that adds the cluster's public signing key to a backup key file.
 func recordCommand(path string) string { return `"kubewright backup key ` + path + ` --record-signer"` }
 
-// recordSigner queries the control planes for the cluster's signer, and adds it to the key file at path.
+// recordSigner gets the public key that verifies the cluster's backups from the control plane nodes, and adds it to the
+// key file at path.
 func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
-	target, err := filepath.EvalSymlinks(path) // replace the file, not a link to it
+	target, err := filepath.EvalSymlinks(path) // Replace the target of a symlink, not the link itself.
 	if err != nil {
 		return usageError{err}
 	}

@@ -82,7 +82,7 @@ func runInBackup(c *cobra.Command, name string, kubeconfig []byte, command []str
 // runWith runs the user's command with an additional environment variable and passes on its exit code.
 func runWith(ctx context.Context, c *cobra.Command, command []string, variable string) error {
 	p := exec.CommandContext(ctx, command[0], command[1:]...)
-	// A hangup lets a shell save its history and stop its jobs before it is killed.
+	// On cancellation, send SIGHUP first, so that a shell can save its history and stop its jobs before it is killed.
 	p.Cancel = func() error { return p.Process.Signal(syscall.SIGHUP) }
 	p.WaitDelay = 2 * time.Second
 	p.Stdin, p.Stdout, p.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()

@@ -21,7 +21,7 @@ func TestHangupRemovesTheKubeconfig(t *testing.T) {
 	c.SetContext(t.Context())
 	c.SetOut(&stdout)
 	c.SetErr(&stderr)
-	// The parent of the shell is this test.
+	// The shell sends SIGHUP to its parent, which is this test process.
 	err := runInBackup(c, "prod-1", []byte("content"),
 		[]string{"sh", "-c", `cat "$KUBECONFIG"; kill -HUP $PPID; exec sleep 30`})
 	if err == nil || stdout.String() != "content" {

@@ -82,8 +82,8 @@ Content shared by several bundles is written once. The file appears only when it
 	return c
 }
 
-// exportTo calls write to fill a file, and returns the file's size in bytes. The file appears only when it is complete.
-// The name "-" means standard output.
+// exportTo creates a file with the output of the write callback, and returns the file's size in bytes. The file appears
+// only when it is complete. The name "-" means standard output.
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
 		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {

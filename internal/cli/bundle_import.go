@@ -39,7 +39,7 @@ printed.`,
 			}
 			before, err := store.List(c.Context())
 			if err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), err) // importing may repair it
+				fmt.Fprintln(c.ErrOrStderr(), err) // A damaged store is not fatal: the import may repair it.
 			}
 			line := newStatusLine(c.ErrOrStderr())
 			added, err := store.Import(c.Context(), r, func(bytes int64) {

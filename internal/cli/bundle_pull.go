@@ -59,7 +59,8 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 	}
 	p := c.Flags()
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
-	// Do not default to the source checkout: the current directory must not decide which signers are trusted.
+	// Unlike in "bundle build", --distro does not default to the source checkout: the current directory must not decide
+	// whose signatures are trusted.
 	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")

@@ -40,7 +40,8 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			if err != nil {
 				return err
 			}
-			f.onlyControlPlanes = f.onlyHost != "" // the key status comes from control plane nodes
+			// Even with --host, connect to the control plane nodes too, because they report the status of the keys.
+			f.onlyControlPlanes = f.onlyHost != ""
 			w, err := f.open(c, in, "certificates")
 			if err != nil {
 				return err
@@ -86,8 +87,8 @@ func keyTable(list converge.CertificateList) string {
 	return text
 }
 
-// certificateRow is a table row for certificates with the same issuer and purpose. It embeds the one that expires
-// first.
+// certificateRow is a table row for certificates with the same issuer and purpose. It embeds the certificate that
+// expires first.
 type certificateRow struct {
 	converge.ListedCertificate
 	hosts map[string]bool
@@ -143,7 +144,8 @@ func certificateTable(list converge.CertificateList) string {
 			last = signer
 		}
 		name := certificateName(r.Path)
-		if r.CA && r.KeyID != r.IssuerKeyID { // an intermediate CA, which is also listed as an issuer
+		// Add the key ID to an intermediate CA, which also appears in the table as an issuer.
+		if r.CA && r.KeyID != r.IssuerKeyID {
 			name += keyHint(r.KeyID)
 		}
 		fmt.Fprintf(&b, row, "  "+ui.Cut(name, 30), len(r.hosts), r.Until.Format(time.DateOnly), orDash(r.UsedBy),
@@ -179,7 +181,9 @@ func certificateProblems(list converge.CertificateList) string {
 	for _, problem := range slices.Sorted(maps.Keys(on)) {
 		text += paragraph(problem + ", on " + fewNames(slices.Compact(on[problem])))
 	}
-	const reasons = 5 // each reason includes an address, so they cannot be merged
+	// Limit the number of unreachable hosts whose error is shown. The errors contain addresses, so they cannot be
+	// merged.
+	const reasons = 5
 	unknown := slices.Sorted(maps.Keys(list.Unknown))
 	for _, host := range unknown[:min(reasons, len(unknown))] {
 		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])

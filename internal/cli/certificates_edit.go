@@ -18,7 +18,8 @@ import (
 type keyEdit struct {
 	// offered lists the keys that the user can select.
 	offered []rotation.Name
-	// want returns the minimum values that the file must have for a key, and notes for the user.
+	// want computes the minimum rotation settings (generation, distrust, forget) that the cluster file must have for a
+	// key, and notes for the user.
 	want func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error)
 	all  bool
 }
@@ -72,7 +73,8 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 		}
 	}
 	named := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(cas, ", ")+"; may be repeated")
-	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(cas...))) // cannot fail: the flag exists
+	// Registering the completion cannot fail, because the flag exists.
+	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(cas...)))
 	return func() (names []rotation.Name, _ error) {
 		for _, ca := range *named {
 			if !slices.Contains(cas, ca) {
@@ -91,7 +93,8 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 	}
 }
 
-// change returns the cluster file updated for the selected keys, and notes for the user. It never decreases a value.
+// change returns the cluster file with updated rotation settings for the selected keys, and notes for the user. It
+// never decreases a setting.
 func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeyStatus) ([]byte, []string, error) {
 	spec, err := v1alpha1.Parse(in.name, in.content)
 	if err != nil {
@@ -119,7 +122,8 @@ func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeySta
 			field     string
 			was, want int
 		}{
-			{".generation", was.Generation, want.Generation}, // set first: the other fields must be lower
+			// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
+			{".generation", was.Generation, want.Generation},
 			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
 		} {
 			if f.want <= f.was {
@@ -133,7 +137,8 @@ func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeySta
 	return in.content, notes, nil
 }
 
-// keyInFile returns a key's settings from the cluster file as an Authority, the type that has all the fields.
+// keyInFile returns a key's rotation settings from the cluster file. It uses the Authority type even for keys that are
+// not CAs, because that type has all the fields.
 func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
 	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
 	return map[rotation.Name]v1alpha1.Authority{

@@ -34,8 +34,9 @@ to stop using the old key. If the old key was stolen, add --distrust-old.`,
 	return c
 }
 
-// rotatedKey returns the settings that rotate a key, and notes for the user. It increments the cluster's generation,
-// not the file's, so a stale file or a repeated command gives the same result.
+// rotatedKey returns the cluster file settings that rotate a key, and notes for the user. It increments the key's
+// generation number as found in the cluster, not in the file, so a stale file or a repeated command gives the same
+// result.
 func rotatedKey(file v1alpha1.Authority, has converge.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
 	want := v1alpha1.Authority{Generation: max(file.Generation, has.Generation+1)}
 	if distrust && has.Name != rotation.Encryption {

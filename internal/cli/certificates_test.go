@@ -71,9 +71,10 @@ func TestKeyEdits(t *testing.T) {
 	plain, distrust, forget := rotate(false, false), keyEdit{want: distrustedKey}, keyEdit{want: forgottenKey}
 	const ahead = "certificates: {authorities: {kubernetes: {generation: 9, distrust: 7}}}"
 	for _, c := range []struct {
-		edit             keyEdit
-		name             rotation.Name
-		file, want, says string // want lists generation, distrust and forget
+		edit keyEdit
+		name rotation.Name
+		// The want field lists each key's name and its expected generation, distrust and forget settings.
+		file, want, says string
 	}{
 		{plain, rotation.Etcd, "", "etcd 2 0 0;", ""},
 		{plain, rotation.Kubernetes, "", "kubernetes 4 0 0;", "certificates distrust --ca kubernetes"},
@@ -93,7 +94,7 @@ func TestKeyEdits(t *testing.T) {
 	} {
 		c.edit.offered = rotation.Names()
 		in := input{name: clusterFile, content: []byte(head + c.file)}
-		for range 2 { // the second time changes nothing
+		for range 2 { // Run the edit twice, to check that the second run changes nothing.
 			content, notes, err := c.edit.change(in, []rotation.Name{c.name}, someKeys())
 			got, says := "", strings.Join(notes, "\n")
 			if err != nil {

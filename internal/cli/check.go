@@ -93,7 +93,8 @@ func showChecks(out io.Writer, s converge.Checks) error {
 			n[c.Outcome]++
 		}
 		for _, c := range list {
-			if c.Value != "" && c.Outcome == worstOutcome(n) { // only hosts with the row's outcome
+			// Show only the values from hosts that have the check's worst outcome.
+			if c.Value != "" && c.Outcome == worstOutcome(n) {
 				values = append(values, c)
 			}
 		}
@@ -170,8 +171,8 @@ func measuredValue(list []converge.Check) string {
 	return fmt.Sprintf("%s (worst: %s)", worst.Value, worst.Host)
 }
 
-// groupChecks converts the checks with outcome o to findings. Checks with the same message become one finding for all
-// their hosts. Of checks that differ only in a measured value, the worst is reported.
+// groupChecks converts the checks with the given outcome to findings for display. Checks with the same message become
+// one finding for all their hosts. If checks differ only in a measured value, the worst value is reported.
 func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
 	type kind struct{ name, message, fix string }
 	byKind := map[kind][]converge.Check{}
@@ -196,7 +197,7 @@ func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
 			list = append(list, plan.Finding{Host: checkedHostNames(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}
-		// Report the worst host in full, and only name the others.
+		// Report the host with the worst measured value in full, and list the other hosts by name only.
 		worst := converge.Worst(checks)
 		for _, c := range checks {
 			if c.Host == worst.Host {

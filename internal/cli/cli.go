@@ -22,9 +22,9 @@ import (
 
 // Exit codes of every command.
 const (
-	exitFailed = 1   // the operation failed; the message gives the cause
-	exitUsage  = 2   // invalid command line; nothing was changed
-	exitSignal = 130 // interrupted
+	exitFailed = 1   // The operation failed; the message gives the cause.
+	exitUsage  = 2   // The command line or cluster file is invalid; nothing was changed.
+	exitSignal = 130 // The command was interrupted by a signal.
 )
 
 // exitError carries the exit code of a program run on the user's behalf.
@@ -46,9 +46,10 @@ func (e usageError) Unwrap() error { return e.error }
 type Components func(b *bundle.Bundle) converge.Components
 
 // Main runs the command line and returns the exit code. The first interrupt stops the command gracefully, and a second
-// one stops it immediately. components is converge.Standard, except in tests.
+// one stops it immediately. The components argument is converge.Standard, except in tests.
 func Main(args []string, components Components) int {
-	if main := own.Main(os.Args[0]); main != nil { // pulled bundles run this binary under other names
+	// Bundles from "bundle pull" install this binary under the names of Kubewright's helper programs.
+	if main := own.Main(os.Args[0]); main != nil {
 		main()
 		return 0
 	}

@@ -33,7 +33,8 @@ import (
 // clusterFile is the default name of the cluster file.
 const clusterFile = "cluster.yaml"
 
-// connectKey is the key of a converge.Connect in a command's context. Tests set one to run agents in memory.
+// connectKey is the context key for a function that replaces the SSH connections to hosts. Tests use it to run agents
+// in memory.
 type connectKey struct{}
 
 // clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
@@ -45,15 +46,20 @@ type clusterFlags struct {
 	upgradeTo         string
 	acceptNewHostKeys bool
 	lockTimeout       time.Duration
-	force             bool   // override refusals of destructive changes
-	changes           bool   // the command changes hosts, so it takes locks and is recorded
-	lockFirst         bool   // lock right away, because the command goes straight to apply
-	bundleOptional    bool   // the command continues without a bundle
-	onlyHost          string // the only host to connect to; empty for all hosts
-	onlyControlPlanes bool   // connect only to control plane nodes, plus onlyHost
+	force             bool // force allows destructive changes that would otherwise be refused.
+	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
+	changes bool
+	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
+	lockFirst      bool
+	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
+	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
+	onlyHost string
+	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.
+	onlyControlPlanes bool
 }
 
-// add adds the bundle, output and connection flags to c. shorthand is the short form of --output.
+// add registers the bundle, output and connection flags on a command. The shorthand argument is the short form of
+// --output.
 func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
@@ -67,7 +73,8 @@ func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
 	c.Flags().StringVarP(&f.output, "output", shorthand, "text", "output format: text or json")
 }
 
-// addHosts adds the flags for connecting to hosts. A command that does not also call add runs without a bundle.
+// addHosts adds the flags for connecting to hosts. A command that calls only addHosts, and not clusterFlags.add, has no
+// --store flag and runs without a bundle.
 func (f *clusterFlags) addHosts(c *cobra.Command) {
 	f.addAccept(c)
 	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
@@ -91,7 +98,7 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 type clusterSession struct {
 	*converge.Session
 	cluster *cluster.Cluster
-	bundle  *bundle.Bundle // nil if the command needs no bundle
+	bundle  *bundle.Bundle // bundle is nil if the command needs no bundle.
 	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
 	noBundle string
 	saved    plan.Saved // metadata to store with a saved plan
@@ -104,13 +111,14 @@ type clusterSession struct {
 
 // input is a cluster file, or a saved plan that contains one.
 type input struct {
-	name    string // for messages
+	name    string // name is the file name shown in messages.
 	dir     string // base directory for relative paths in the file
 	content []byte
 	saved   *plan.Saved
 }
 
-// readInput reads the cluster file named in args, or the default one. If plans is true, it also accepts a saved plan.
+// readInput reads the cluster file named on the command line, or cluster.yaml. If the plans argument is true, the file
+// may also be a saved plan.
 func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	in := input{name: clusterFile}
 	if len(args) > 0 {
@@ -151,8 +159,8 @@ func readFile(c *cobra.Command, name string) ([]byte, error) {
 	return os.ReadFile(name)
 }
 
-// open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. doing describes
-// the command in the run record and in the locks.
+// open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. The doing
+// argument, such as "apply", describes the command in the run history and in the locks on the hosts.
 func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *clusterSession, err error) {
 	if f.output != "" && f.output != "text" && f.output != "json" {
 		return nil, usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
@@ -163,13 +171,14 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		name = in.saved.File
 	}
 	spec, warnings, err := v1alpha1.ParseWithWarnings(name, in.content)
-	if f.store != "" { // only commands that plan print warnings
+	if f.store != "" { // Only commands that compute a plan print warnings about the cluster file.
 		warn(c, warnings)
 	}
 	if err != nil {
 		return nil, err
 	}
-	begun := &clusterSession{} // for the deferred cleanup: error returns set w to nil
+	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
+	begun := &clusterSession{}
 	w = begun
 	defer func() {
 		if err != nil {
@@ -261,8 +270,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	return w, nil
 }
 
-// printResult prints the result of a command as JSON, or as text by calling show. If healthy is false, the command
-// exits with 1 and no further message, because the output already describes the problem.
+// printResult prints the result of a command as JSON, or as text through a callback. If the result is unhealthy, the
+// command exits with 1 and no further message, because the output already describes the problem.
 func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, show func(io.Writer) error) error {
 	var err error
 	if f.output == "json" {
@@ -279,7 +288,7 @@ func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, s
 	return err
 }
 
-// limit restricts the session to one host and, if planes is true, the control plane nodes.
+// limit restricts the session to one host and, optionally, the control plane nodes.
 func (w *clusterSession) limit(host string, planes bool) error {
 	if w.cluster.Host(host) == nil {
 		var names []string
@@ -318,7 +327,8 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in inp
 	if in.saved != nil {
 		*version = in.saved.Kubernetes
 	}
-	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version) // a flag requests a version just as the file does
+	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
+	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
 	if w.bundle, err = f.find(ctx, store, *version, in.saved); err != nil {
 		return err
 	}
@@ -347,7 +357,7 @@ func (w *clusterSession) end(err error) {
 	switch {
 	case errors.Is(err, converge.ErrDeclined):
 		w.event(event.Event{Kind: event.RunDeclined})
-	case errors.Is(err, context.Canceled): // interrupted before the run started
+	case errors.Is(err, context.Canceled): // The user interrupted the command before the run started.
 		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
 	}
 	v := event.Event{Kind: event.RunDone}
@@ -365,7 +375,8 @@ func (w *clusterSession) Close() {
 	w.close = nil
 }
 
-// find returns the bundle that a saved plan was made with, or else the bundle for version, or else the newest bundle.
+// find returns the bundle that a saved plan was made with, or else the bundle for the given Kubernetes version, or else
+// the newest bundle.
 func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version string,
 	saved *plan.Saved) (*bundle.Bundle, error) {
 	if saved != nil {
@@ -490,7 +501,7 @@ func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 		err  error
 	}
 	answers := make(chan answer, 1)
-	go func() { // may run until exit: a terminal read cannot be canceled
+	go func() { // This goroutine may run until the program exits, because a terminal read cannot be canceled.
 		line, err := term.ReadPassword(fd)
 		answers <- answer{line, err}
 	}()
@@ -504,8 +515,8 @@ func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 	}
 }
 
-// sudo returns a function that gets a host's sudo password by running command or, if command is empty, by prompting
-// once for all hosts.
+// sudo returns a function that gets a host's sudo password. That function runs the given shell command or, if there is
+// no command, prompts once for all hosts.
 func (a *prompter) sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
 		return func(ctx context.Context, host string) ([]byte, error) {
@@ -525,6 +536,7 @@ func (a *prompter) sudo(command string) func(ctx context.Context, host string) (
 				return nil, err
 			}
 		}
-		return append([]byte(nil), a.password...), nil // return a copy: the caller wipes it after use
+		// Return a copy, because the caller wipes the password after use.
+		return append([]byte(nil), a.password...), nil
 	}
 }

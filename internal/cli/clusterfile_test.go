@@ -12,14 +12,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// clusterFilePage is the cluster file reference. Everything after the line that starts with the marker in generated is
-// produced from the schema.
+// clusterFilePage is the path of the cluster file reference. The part of the page after the marker comment is generated
+// from the schema.
 const (
 	clusterFilePage = repository + "/docs/reference/cluster-file.md"
 	generated       = "<!-- From here on"
 )
 
-// The field reference matches the schema.
+// The reference page for the cluster file matches the JSON Schema.
 func TestClusterFilePage(t *testing.T) {
 	content, err := os.ReadFile(clusterFilePage)
 	if err != nil {
@@ -53,7 +53,9 @@ func TestClusterFilePage(t *testing.T) {
 func reference(t *testing.T, s fileSchema) string {
 	t.Helper()
 	var b strings.Builder
-	first := map[string]string{} // maps table rows to the least nested object that has them
+	// first maps the text of a table to the least nested object with those fields, so that identical tables are printed
+	// once.
+	first := map[string]string{}
 	var section func(path string)
 	section = func(path string) {
 		f, err := s.find(path)
@@ -99,12 +101,14 @@ func reference(t *testing.T, s fileSchema) string {
 		}
 	}
 	section("")
-	b.Reset() // the first pass only chose the objects that get the shared tables
+	// Discard the output of the first pass, which only chose the objects under which the shared tables appear.
+	b.Reset()
 	section("")
 	return b.String()
 }
 
-// defaultColumn returns a field's default for the reference. A default that depends on other fields is only described.
+// defaultColumn returns the Default cell of a field in the reference page. If the default depends on other fields, the
+// cell refers to the description.
 func defaultColumn(f fieldDoc) string {
 	switch {
 	case f.Default != nil:

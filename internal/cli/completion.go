@@ -19,7 +19,7 @@ type choices func(*cobra.Command) []string
 func addCompletions(root *cobra.Command) {
 	for _, of := range []struct {
 		commands []string
-		many     bool // the last argument can be repeated
+		many     bool // many is true if the command's last argument can be repeated.
 		choices  []choices
 	}{
 		{[]string{"logs"}, false, []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time",
@@ -32,7 +32,8 @@ func addCompletions(root *cobra.Command) {
 		{[]string{"bundle unpack"}, false, []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
 	} {
 		for _, command := range of.commands {
-			c, _, _ := root.Find(strings.Fields(command)) // a test checks that each command exists
+			// Ignore the error: a test checks that each listed command exists.
+			c, _, _ := root.Find(strings.Fields(command))
 			c.ValidArgsFunction = offer(of.many, of.choices...)
 		}
 	}
@@ -48,14 +49,14 @@ func completeFlags(c *cobra.Command) {
 	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
 		"kubernetes": versionChoices, "from": hostChoices, "host": hostChoices} {
 		if c.Flag(name) != nil {
-			// This fails harmlessly for an inherited flag, which is already registered.
+			// Registration fails harmlessly for an inherited flag, whose completion is already registered.
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))
 		}
 	}
 }
 
-// offer returns a completion function that uses one element of of for each argument position. A nil element completes
-// file names. Values that are already on the command line are not offered again.
+// offer returns a shell completion function that uses one list of candidates for each argument position. A nil list
+// completes file names. Values that are already on the command line are not offered again.
 func offer(many bool, of ...choices) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		place := len(args)
@@ -122,5 +123,5 @@ func versionChoices(c *cobra.Command) []string {
 	for _, b := range bundles {
 		list = append(list, b.Kubernetes)
 	}
-	return slices.Compact(list) // a version appears once for each platform
+	return slices.Compact(list) // Remove duplicates, because the store lists a version once for each platform.
 }

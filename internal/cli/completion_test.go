@@ -56,13 +56,13 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// completions returns the candidates that a shell receives when Tab is pressed at the end of line.
+// completions returns the candidates that a shell receives when Tab is pressed at the end of the given command line.
 func completions(t *testing.T, line string) []string {
 	t.Helper()
 	out, err := runCLI(append([]string{"__complete"}, strings.Split(line, " ")...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, _, _ := strings.Cut(out, ":") // the shell directive follows the colon
+	list, _, _ := strings.Cut(out, ":") // Drop Cobra's directive for the shell, which follows the colon.
 	return strings.Fields(list)
 }

@@ -62,7 +62,7 @@ of "kubewright status" and "kubewright check".`,
 	return c
 }
 
-// Limits on the number of lines shown for each cause.
+// These constants limit the number of lines that doctor prints for each likely cause.
 const (
 	maxEvidence = 6
 	maxExplains = 6

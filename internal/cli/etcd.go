@@ -100,12 +100,12 @@ command again.`,
 	c.Flags().BoolVar(&events, "events", false, "recover the etcd cluster for events (etcd.events) instead of the main one")
 	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
-	_ = c.MarkFlagRequired("from") // cannot fail: the flag exists
+	_ = c.MarkFlagRequired("from") // Marking the flag cannot fail, because the flag exists.
 	return c
 }
 
-// afterRecovery returns advice on what to restart. The surviving member may have lagged, and a watch that resumes at a
-// revision that the member has not reached yet misses all changes until then.
+// afterRecovery returns advice on which clients to restart after an etcd recovery. The surviving member may have
+// lagged, and a watch that resumes at a revision that the member has not reached yet misses all changes until then.
 func afterRecovery(events bool) string {
 	if events {
 		return "\nThen restart clients that watch events, such as event exporters: their watches may miss events.\n"

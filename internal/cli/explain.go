@@ -83,7 +83,7 @@ first line of the cluster file:
 // fileSchema is the schema of cluster files.
 type fileSchema struct {
 	*schema.Node
-	file map[string]any // the user's cluster file; may be nil
+	file map[string]any // file is the user's parsed cluster file, or nil if there is none.
 }
 
 func clusterSchema() (fileSchema, error) {
@@ -108,12 +108,13 @@ type fieldDoc struct {
 	Field string `json:"field"`
 	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
 	Type string `json:"type"`
-	// Holds is the type in the wording that JSON output was released with, such as "text" or "list of texts".
+	// Holds is the field's type in the older wording that JSON output keeps for compatibility, such as "text" or "list
+	// of texts".
 	Holds    string   `json:"holds"`
 	Required bool     `json:"required,omitempty"`
 	Values   []string `json:"values,omitempty"` // the allowed values
-	// Default is the default value, or nil if there is none or it depends on other fields. Said is the value in the
-	// user's cluster file, or nil if it is unset.
+	// Default is the field's default value, or nil if there is none or it depends on other fields. The Said field holds
+	// the value in the user's cluster file, or nil if it is unset.
 	Default any        `json:"default,omitempty"`
 	Said    any        `json:"said,omitempty"`
 	What    string     `json:"what"`
@@ -154,7 +155,7 @@ func (s fileSchema) find(path string) (fieldDoc, error) {
 	return f, nil
 }
 
-// objectNode returns the schema node that lists n's nested fields: n's type or, for a list, the type of its items.
+// objectNode returns the schema node that lists a field's nested fields. For a list, that is the node of the item type.
 func (s fileSchema) objectNode(n *schema.Node) *schema.Node {
 	for n.Items != nil {
 		n = n.Items
@@ -170,7 +171,7 @@ func (s fileSchema) explain(path string, n *schema.Node, required bool) fieldDoc
 		f.Fields = append(f.Fields, s.brief(strings.TrimPrefix(path+"."+name, "."), inside.Properties[name],
 			slices.Contains(inside.Required, name)))
 	}
-	slices.SortStableFunc(f.Fields, func(a, b fieldDoc) int { // required fields first
+	slices.SortStableFunc(f.Fields, func(a, b fieldDoc) int { // Sort required fields first.
 		switch {
 		case a.Required == b.Required:
 			return 0
@@ -190,7 +191,9 @@ func (s fileSchema) brief(path string, n *schema.Node, required bool) fieldDoc {
 	} else if len(s.objectNode(n).Properties) == 0 {
 		f.Said = s.valueInFile(path)
 	}
-	if f.Default != nil { // shown separately here; the description repeats it for editors
+	// Remove the default value from the description, where it is meant for editors, because explain shows it
+	// separately.
+	if f.Default != nil {
 		text := draft.InLine(f.Default)
 		f.What = strings.NewReplacer("; "+text+" by default.", ".", "; "+strings.Trim(text, "[]")+" by default.", ".",
 			" (default)", "").Replace(f.What)
@@ -207,13 +210,14 @@ func typeName(n *schema.Node) string {
 		return fmt.Sprintf("map of %ss", values["type"])
 	case n.Additional == true:
 		return "free-form object"
-	case n.Type == "": // a reference to a struct type
+	case n.Type == "": // A schema node without a type is a reference to a struct type.
 		return "object"
 	}
 	return n.Type
 }
 
-// holds returns the value of the JSON field "holds". Scripts may compare these words, so they must not change.
+// holds returns the name of a field's type for the "holds" key of JSON output, such as "list of texts". Scripts may
+// compare these names, so they must not change.
 func (s fileSchema) holds(n *schema.Node, many bool) string {
 	words := map[string][2]string{
 		"string": {"text", "texts"}, "integer": {"number", "numbers"}, "boolean": {"true or false", "true or false"},

@@ -70,7 +70,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// explain also shows the value from the local cluster file.
+// "kubewright explain" also shows a field's value from the local cluster file.
 func TestExplainSaysWhatTheFileSays(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile(clusterFile, []byte("hosts: [{name: m1}]\nnetwork: {nodeMask: 25}\n"), 0o600); err != nil {
@@ -87,7 +87,7 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 	}
 }
 
-// Every field has a type and a description.
+// Every field of the cluster file has a type and a description.
 func TestExplainAll(t *testing.T) {
 	s, err := clusterSchema()
 	if err != nil {

@@ -19,7 +19,7 @@ func TestFileFlag(t *testing.T) {
 	} {
 		for _, flag := range []string{"-f", "--file"} {
 			want := "open other.yaml: no such file"
-			if line == "logs a b" && flag == "-f" { // here -f means --follow
+			if line == "logs a b" && flag == "-f" { // For "kubewright logs", -f means --follow.
 				want = "accepts 2 arg(s), received 3"
 			}
 			_, err := runCLI(append(strings.Fields(line), flag, "other.yaml")...)

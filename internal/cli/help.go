@@ -35,7 +35,7 @@ func customizeHelp(root *cobra.Command) {
 // are left unchanged.
 func reflow(text string, columns int) string {
 	var lines []string
-	open := false // more words can be appended to the last line
+	open := false // open is true if more words can be appended to the last line.
 	for line := range strings.SplitSeq(text, "\n") {
 		if line == "" || strings.HasPrefix(line, " ") {
 			lines, open = append(lines, line), false

@@ -76,12 +76,13 @@ written but does not yet pass "kubewright validate".`,
 	f.StringSliceVar(&planes, "control-plane", nil, "for kubeadm: control plane hosts, as [NAME=][USER@]ADDRESS[:PORT]")
 	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: worker hosts, in the same form as --control-plane")
 	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
-	// cannot fail: the flag exists
+	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
 	return c
 }
 
-// importedHosts parses the hosts given with a flag. The syntax is the same as for init, without ranges.
+// importedHosts parses the hosts given with a flag. The syntax is the same as for "kubewright init", without address
+// ranges.
 func importedHosts(flag string, arguments []string) (hosts []importer.Host, err error) {
 	for _, argument := range arguments {
 		h, err := draft.ParseHost(argument)
@@ -96,7 +97,7 @@ func importedHosts(flag string, arguments []string) (hosts []importer.Host, err 
 	return hosts, nil
 }
 
-// readSource reads the source file into in. It stops one byte past the size limit, which is enough to detect an
+// readSource reads the file to be imported. It stops one byte past the size limit, which is enough to detect an
 // oversized file.
 func readSource(c *cobra.Command, in *importer.Input) (err error) {
 	source := c.InOrStdin()

@@ -117,8 +117,8 @@ configuration:
 	return c
 }
 
-// inspectHosts gathers facts from the hosts and stores them in in, expanding ranges into single hosts. It warns about
-// unsuitable hosts and returns the names of unreachable ones.
+// inspectHosts gathers facts from the hosts and stores them in the draft of the cluster file, expanding address ranges
+// into single hosts. It warns about unsuitable hosts and returns the names of unreachable ones.
 func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
 	asked := *in
 	asked.Hosts, asked.Full = slices.Clone(in.Hosts), false
@@ -138,7 +138,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 	defer w.Close()
 	hosts, missing := w.Facts()
 	w.Close()
-	// a range counted as one host before
+	// Recount the control plane nodes, because each address range counted as one host until it was expanded.
 	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane))
 	for _, h := range w.cluster.Hosts {
 		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
@@ -169,7 +169,8 @@ func fileExistsError(file string) error {
 	return usageError{fmt.Errorf("%s already exists; choose another file name, or - for standard output", file)}
 }
 
-// addLocalMachines adds the local test machines to in as hosts, along with their SSH key unless in already has one.
+// addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
+// unless the user gave a key.
 func addLocalMachines(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 	set, err := f.open(c)
 	if err != nil {

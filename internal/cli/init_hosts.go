@@ -16,8 +16,8 @@ import (
 // hostForm is the syntax of a host on the command line.
 const hostForm = "[NAME=][USER@]ADDRESS[:PORT]"
 
-// fileAndHosts splits the arguments of init into the output file and the hosts. file is the value of --file, or empty.
-// If flags specify the hosts (byFlags), a single argument is the file, whatever its name.
+// fileAndHosts splits the arguments of "kubewright init" into the output file and the hosts. The file parameter is the
+// value of --file, or empty. If flags specify the hosts, a single argument is the output file, whatever its name.
 func fileAndHosts(file string, args []string, byFlags bool) (string, []string, error) {
 	var hosts []string
 	for _, arg := range args {
@@ -34,8 +34,8 @@ func fileAndHosts(file string, args []string, byFlags bool) (string, []string, e
 	return cmp.Or(file, clusterFile), hosts, nil
 }
 
-// withHosts adds the hosts from the arguments, followed by those from --hosts. If single is true, ranges without names
-// are expanded, so that each machine can get its own name.
+// withHosts adds the hosts from the arguments, followed by those from --hosts, to the draft of the cluster file. If the
+// single parameter is true, address ranges without names are expanded, so that each machine can get its own name.
 func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, error) {
 	asOne := false
 	for i, text := range slices.Concat(args, flags) {
@@ -84,7 +84,7 @@ func argumentOf(in draft.Input, p v1alpha1.Problem) string {
 	host := -1
 	if _, err := fmt.Sscanf(p.Field, "hosts[%d]", &host); err != nil && p.Field == "ssh.user" &&
 		!strings.Contains(p.Wrong, strconv.Quote(in.User)) {
-		host = 0 // all hosts have the same user
+		host = 0 // The invalid SSH user is shared by all hosts, so report the first host's argument.
 	}
 	if host >= 0 && host < len(in.Hosts) && in.Hosts[host].Argument != "" {
 		return strconv.Quote(in.Hosts[host].Argument)

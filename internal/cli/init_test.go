@@ -54,8 +54,8 @@ func TestInit(t *testing.T) {
 	}
 }
 
-// The file sets kubernetesVersion from --kubernetes, or else from the newest bundle, or else to the newest supported
-// version.
+// "kubewright init" takes kubernetesVersion from --kubernetes, or else from the newest bundle, or else uses the newest
+// supported version.
 func TestInitSaysTheVersion(t *testing.T) {
 	releases, err := build.Releases("")
 	if err != nil {
@@ -103,7 +103,8 @@ func addEmptyBundles(t *testing.T, versions ...string) {
 	}
 }
 
-// With --look, nothing is written if all hosts are unreachable, and no host is contacted if the file already exists.
+// "kubewright init --look" writes nothing if all hosts are unreachable, and contacts no host if the cluster file
+// already exists.
 func TestInitLooksInVain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// minJoinTTL is the minimum token lifetime. A shorter one would leave too little time to join.
+// minJoinTTL is the minimum lifetime of a bootstrap token. A shorter lifetime would leave a node too little time to
+// join.
 const minJoinTTL = time.Minute
 
 func newJoinCommand(components Components) *cobra.Command {

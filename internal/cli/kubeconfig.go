@@ -173,8 +173,8 @@ func inServingCertificate(c *cluster.Cluster, server string) bool {
 	return slices.Contains(names, u.Hostname())
 }
 
-// issue generates a key, gets a certificate for it, and returns the kubeconfig. former holds the digests of all CAs
-// that the cluster has ever had.
+// issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
+// digests of all CAs that the cluster has ever had.
 func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
 	key, err := pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
 	if err != nil {
@@ -274,8 +274,8 @@ func readKubeconfig(path string) (*api.Config, error) {
 	return existing, nil
 }
 
-// mergeKubeconfig returns a copy of existing with the cluster, user and context of add, and makes that context current.
-// Other entries are kept.
+// mergeKubeconfig returns a copy of the existing kubeconfig with the cluster, user and context of a new kubeconfig
+// added, and makes that context current. Other entries are kept.
 func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, error) {
 	merged := existing.DeepCopy()
 	for name, c := range add.Clusters {
@@ -295,7 +295,7 @@ func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, e
 	for name, x := range add.Contexts {
 		if was := merged.Contexts[name]; was != nil {
 			x = x.DeepCopy()
-			x.Namespace = was.Namespace // keep the user's choice
+			x.Namespace = was.Namespace // Keep the namespace that the user chose for this context.
 		}
 		merged.Contexts[name] = x
 	}
@@ -303,7 +303,7 @@ func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, e
 	return merged, nil
 }
 
-// sameCluster reports whether any CA in an existing kubeconfig (known) is a current or former CA of the cluster.
+// sameCluster reports whether any CA in an existing kubeconfig is a current or former CA of the cluster.
 func sameCluster(known, now []byte, former []string) bool {
 	ours := append(pemDigests(now), former...)
 	return slices.ContainsFunc(pemDigests(known), func(digest string) bool { return slices.Contains(ours, digest) })

@@ -38,8 +38,8 @@ func commandHint(parent, typed string) string {
 	return ""
 }
 
-// flagHint returns advice for a flag from another tool, or "" if there is none. has reports whether the command has a
-// given flag.
+// flagHint returns advice for a flag from another tool, or "" if there is none. The callback reports whether the
+// command has a given flag.
 func flagHint(command, typed string, has func(flag string) bool) string {
 	applies := command == "kubewright apply"
 	switch typed {
@@ -57,7 +57,8 @@ func flagHint(command, typed string, has func(flag string) bool) string {
 			return "--yes skips the confirmation prompt."
 		}
 	case "config", "c", "inventory", "i", "filename":
-		if has("file") && command != "kubewright bundle export" { // its --file is an archive
+		// For "bundle export", --file names an archive, not the cluster file.
+		if has("file") && command != "kubewright bundle export" {
 			return "--file specifies the cluster file."
 		}
 	case "json", "format":

@@ -75,8 +75,8 @@ If several containers have the same name, the newest one is shown.`,
 	return c
 }
 
-// showLog prints log lines, and names their source on standard error. In JSON output, each read is one object on its
-// own line. With follow, it keeps retrying while the component or its host restarts.
+// showLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one object
+// on its own line. With --follow, it keeps retrying while the component or its host restarts.
 func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of converge.LogRequest,
 	follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines

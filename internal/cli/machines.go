@@ -70,7 +70,8 @@ These commands require root and a few Debian packages. "kubewright machines up" 
 	return c
 }
 
-// defaultSet returns the current user's name, converted to a valid set name.
+// defaultSet returns the default name for a set of local test machines: the current user's name, converted to a valid
+// set name.
 func defaultSet() string {
 	name := os.Getenv("SUDO_USER")
 	if u, err := user.Current(); name == "" && err == nil {
@@ -84,7 +85,7 @@ func defaultSet() string {
 	return strings.TrimRight(name[:min(len(name), 32)], "-")
 }
 
-// setFlag returns the --set argument to append to a suggested command, or "" for the default set.
+// setFlag returns the --set argument to append to a suggested command, or "" for the default set of test machines.
 func (f *machinesFlags) setFlag() string {
 	if f.set == defaultSet() {
 		return ""
@@ -117,7 +118,7 @@ func progress(w io.Writer) func(machine, message string) {
 	}
 }
 
-// run opens the set and calls do. With JSON output, it then prints the machines.
+// run opens the set of test machines and passes it to the callback. With JSON output, it then prints the machines.
 func (f *machinesFlags) run(c *cobra.Command, do func(*machines.Set) error) error {
 	set, err := f.open(c)
 	if err != nil {
@@ -133,7 +134,7 @@ func (f *machinesFlags) run(c *cobra.Command, do func(*machines.Set) error) erro
 	return nil
 }
 
-// show prints the machines of a set.
+// show prints the status of each test machine in a set.
 func (f *machinesFlags) show(c *cobra.Command, set *machines.Set) error {
 	list, err := set.List()
 	if err != nil {

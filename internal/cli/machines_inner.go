@@ -7,7 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/machines/inside"
 )
 
-// newMachinesSupervise returns the internal command that "up" and "start" run to supervise each machine.
+// newMachinesSupervise returns the internal command that "machines up" and "machines start" run to supervise each test
+// machine.
 func newMachinesSupervise(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "supervise NAME", Hidden: true, Args: cobra.ExactArgs(1),
@@ -17,7 +18,7 @@ func newMachinesSupervise(f *machinesFlags) *cobra.Command {
 	}
 }
 
-// newMachinesBoot returns the internal command that runs as a machine's PID 1 until it executes init.
+// newMachinesBoot returns the internal command that runs as a test machine's PID 1 until it executes /sbin/init.
 func newMachinesBoot() *cobra.Command {
 	return &cobra.Command{
 		Use: "boot", Hidden: true, Args: cobra.NoArgs,

@@ -13,7 +13,7 @@ func TestFlagsAfterName(t *testing.T) {
 		{"--set demo", "demo", ""},
 		{"--set=demo uname -a", "demo", "uname -a"},
 		{"-- ls --set x", "", "-- ls --set x"},
-		{"-t top", "", "-t top"}, // an option for ssh
+		{"-t top", "", "-t top"}, // Options with a single dash are passed on to ssh.
 		{"ls -l", "", "ls -l"},
 	} {
 		flags := pflag.NewFlagSet("ssh", pflag.ContinueOnError)

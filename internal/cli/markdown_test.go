@@ -13,13 +13,14 @@ import (
 // markdown is a page split into code and prose, for the documentation tests.
 type markdown struct {
 	fenced []fencedCode
-	// indented holds the code lines indented by four spaces. prose holds all other lines outside code fences.
+	// The indented field holds the code lines that are indented by four spaces. The prose field holds all other lines
+	// outside code fences.
 	indented, prose []markdownLine
 }
 
 // fencedCode is a fenced code block.
 type fencedCode struct {
-	line     int // number of the block's first line
+	line     int // line is the line number at which the code block starts.
 	language string
 	text     string
 }

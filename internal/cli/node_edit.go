@@ -20,7 +20,7 @@ type nodeEdit struct {
 	f                *clusterFlags
 	file             *string
 	apply, yes, full bool
-	plans            bool // show the plan when --apply is not given
+	plans            bool // plans is true if the command shows the plan when --apply is not given.
 }
 
 func newNodeEdit(components Components, file *string) *nodeEdit {
@@ -50,8 +50,8 @@ type editResult struct {
 	Plan any `json:"plan,omitempty"`
 }
 
-// run edits the cluster file, prints the diff, and applies the file if --apply is set. It treats errors from change as
-// usage errors.
+// run edits the cluster file with a callback, prints the diff, and applies the file if --apply is set. It treats the
+// callback's errors as usage errors.
 func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte) ([]byte, error)) error {
 	return e.edit(c, func(in input) ([]byte, error) {
 		content, err := change(in.name, in.content)
@@ -62,8 +62,8 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 	})
 }
 
-// edit is like run, but returns errors from change as they are. Use it if change can fail for reasons other than
-// invalid arguments.
+// edit is like nodeEdit.run, but does not turn the callback's errors into usage errors. Use it if editing the cluster
+// file can fail for reasons other than invalid arguments.
 func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) error {
 	switch {
 	case *e.file == "-":
@@ -145,7 +145,7 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	return w.Plan(c.Context())
 }
 
-// showEdited prints the diff and, if next is true, the commands to run next.
+// showEdited prints the diff of the cluster file and, optionally, the commands to run next.
 func showEdited(out io.Writer, e editResult, next bool) error {
 	text := e.Diff
 	if !e.Changed {

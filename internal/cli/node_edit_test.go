@@ -7,9 +7,11 @@ import (
 	"testing"
 )
 
-// An edit either replaces the symlink's target atomically, keeping its permissions, or leaves the file unchanged.
+// Editing a cluster file through a symlink either replaces the target atomically, keeping its permissions, or leaves
+// the file unchanged.
 func TestNodeEdit(t *testing.T) {
-	t.Setenv("XDG_DATA_HOME", t.TempDir()) // with no bundle, --apply cannot reach any host
+	// Use an empty bundle store, so that --apply fails before it contacts any host.
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	example := exampleFile(t)
 	t.Chdir(t.TempDir())
 	for _, err := range []error{os.WriteFile("real.yaml", []byte(example), 0o600),

@@ -29,7 +29,7 @@ worker07   -               no      yes        -         -
 	}
 }
 
-// A change made by two resources is shown once, and escape sequences from hosts do not reach the terminal.
+// The drain preview shows a duplicated change only once, and does not pass escape sequences from hosts to the terminal.
 func TestShowDrain(t *testing.T) {
 	cordoned := resource.Change{What: "cordoned", Old: "no", New: "yes"}
 	p := &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{

@@ -24,7 +24,7 @@ import (
 
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
 type memoryCluster struct {
-	findings []plan.Finding // reported by every plan
+	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
 	connect  converge.Connect
 }
 
@@ -50,7 +50,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	c.connect = func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
 		client, server := net.Pipe()
 		agents.Go(func() {
-			// The command sees any error through the stream.
+			// Ignore the agent's error, because the command under test sees it through the connection.
 			_ = agent.Serve(context.Background(), server, agent.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
 		})
 		return client, nil
@@ -69,7 +69,7 @@ func (*memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, e
 	for path, into := range map[string]any{files.IdentityPath: &host.Identity, agent.InventoryFile: &host.Inventory} {
 		r, err := env.Files.Open(path)
 		if err != nil {
-			continue // the first apply creates the file
+			continue // The file does not exist until the first apply creates it.
 		}
 		if err := errors.Join(json.NewDecoder(r).Decode(into), r.Close()); err != nil {
 			return host, err

@@ -23,7 +23,7 @@ const repository = "../.."
 // page is a Markdown file of the documentation.
 type page struct {
 	markdown
-	path string // relative to the repository's root, such as "docs/speed.md"
+	path string // path is relative to the repository's root, such as "docs/speed.md".
 }
 
 // pages returns the READMEs and all pages in docs.
@@ -42,7 +42,8 @@ func pages(t *testing.T) []page {
 	return list
 }
 
-// allPages returns the result of pages plus the top-level documents whose commands are not run.
+// allPages returns the READMEs, the pages in docs, and the other top-level documents, whose example commands are not
+// run.
 func allPages(t *testing.T) []page {
 	t.Helper()
 	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"),
@@ -100,7 +101,8 @@ func TestLinksOfPages(t *testing.T) {
 	}
 }
 
-// The index links to every page, and both READMEs link to the index and to the same pages.
+// The documentation index links to every page. The English and Chinese READMEs link to that index and to the same
+// pages.
 func TestIndexOfPages(t *testing.T) {
 	const index = "docs/README.md"
 	linked := linkedFiles(readPage(t, filepath.Join(repository, index)))
@@ -133,7 +135,7 @@ func linkedFiles(p page) []string {
 // englishPath returns the path of a translated page's original, or else the path unchanged.
 func englishPath(path string) string { return strings.Replace(path, ".zh.md", ".md", 1) }
 
-// Only the coverage page and the developer pages name test functions, and those functions exist.
+// Only docs/testing.md and the developer pages may name test functions, and the named functions must exist.
 func TestPagesNameExistingTests(t *testing.T) {
 	var source strings.Builder
 	if err := filepath.WalkDir(repository, func(path string, _ fs.DirEntry, err error) error {
@@ -180,7 +182,8 @@ func TestAddressesOfExamples(t *testing.T) {
 		t.Fatalf("found %d examples: %v", len(files), err)
 	}
 	for _, p := range pages(t) {
-		// The first page quotes kubeadm's output for test hosts. TestHelp checks the addresses in the second.
+		// Skip two pages: the comparison with kubeadm quotes output from test hosts, and TestHelp already checks the
+		// addresses in the command reference.
 		if p.path != "docs/reference/kubeadm-differences.md" && p.path != commandsPage {
 			files = append(files, filepath.Join(repository, p.path))
 		}
@@ -198,8 +201,9 @@ func TestAddressesOfExamples(t *testing.T) {
 
 // foreignAddresses returns the IPv4 addresses, ranges and CIDRs in text that could belong to a real machine.
 func foreignAddresses(text string) []string {
-	harmless := regexp.MustCompile(`^(192\.0\.2\.|198\.51\.100\.|203\.0\.113\.|` + // RFC 5737
-		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // local to a host
+	// RFC 5737 documentation ranges
+	harmless := regexp.MustCompile(`^(192\.0\.2\.|198\.51\.100\.|203\.0\.113\.|` +
+		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // loopback, unspecified and link-local addresses
 		`10\.244\.|10\.96\.|(172\.18|192\.168)\.0\.0/16|` + // Pod and Service CIDRs
 		`10\.4[23]\.0\.0/16|10\.233\.(0|64)\.0/18)`) // default CIDRs of RKE and Kubespray
 	all := regexp.MustCompile(`\b(\d{1,3}\.){3}(\d+(/\d+)?|\\?\[\d+)`).FindAllString(text, -1)
@@ -297,7 +301,8 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
 					if s, err := strconv.Unquote(l.Value); err == nil {
-						source.WriteString(s) // keeps literals that are concatenated with + adjacent
+						// Add no separator, so that a message split over several literals stays in one piece.
+						source.WriteString(s)
 					}
 				}
 				return true

@@ -24,7 +24,8 @@ func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env .
 	return out[:len(bytes.TrimRight(out, "\r\n"))], nil
 }
 
-// passwords returns the source of SSH login passwords: command, or a prompt if command is empty.
+// passwords returns a function that supplies SSH login passwords from the given shell command or, if there is no
+// command, from a prompt.
 func (a *prompter) passwords(command string) ssh.Passwords {
 	if _, ok := terminalInput(a.c); ok && command == "" {
 		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
@@ -50,7 +51,7 @@ func (a *prompter) passwords(command string) ssh.Passwords {
 type typedPasswords struct {
 	ask func(ctx context.Context, prompt string) ([]byte, error)
 
-	mu     sync.Mutex // held from the prompt until the host accepts or rejects the password
+	mu     sync.Mutex // mu is held from the password prompt until the host accepts or rejects the password.
 	worked map[ssh.Account][]byte
 }
 

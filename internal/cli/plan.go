@@ -147,7 +147,7 @@ func planJSON(p *plan.Plan) any {
 }
 
 func showPlan(c *cobra.Command, p *plan.Plan, full bool) error {
-	// defaults for logs, which are also read from the end
+	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
 	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
 		o.Lines, o.Notes = 0, true
@@ -180,7 +180,8 @@ func savePlan(p *plan.Plan, s plan.Saved, file string) error {
 var errStale = errors.New(
 	"the plan is stale and was not applied: the cluster has changed since it was saved; run \"kubewright plan\" again")
 
-// checkSaved returns errStale if p differs from the saved plan s. s may be nil.
+// checkSaved returns errStale if the current plan differs from the saved plan. It returns nil if there is no saved
+// plan.
 func checkSaved(p *plan.Plan, s *plan.Saved) error {
 	if s != nil && p.Digest() != s.Digest {
 		return errStale

@@ -46,7 +46,7 @@ the result to a new file, pass --out.`,
 			case len(args) > 0 && (!healthy || from != ""):
 				return usageError{errors.New("a cluster file can be given only with --last-healthy and without --from")}
 			case healthy && !c.Flags().Changed("out"):
-				out = "-" // the default path holds the bad cluster file
+				out = "-" // Print to standard output, because the default path holds the faulty cluster file.
 			}
 			in, host, err := recoverySource(c, args, from, key)
 			if err != nil {
@@ -84,8 +84,8 @@ the result to a new file, pass --out.`,
 	return c
 }
 
-// recoverySource returns a cluster file that lists the hosts to query. With --from, the file is generated and host is
-// the name of its only host. Otherwise, it is the user's file and host is empty.
+// recoverySource returns a cluster file that lists the hosts to query. With --from, it generates a file with only that
+// host, and also returns the host's name. Otherwise, it returns the user's file and an empty name.
 func recoverySource(c *cobra.Command, args []string, from, key string) (in input, host string, err error) {
 	if from == "" {
 		in, err = readInput(c, args, false)
@@ -109,7 +109,7 @@ func singleHostFile(from, key string) (host, text string, err error) {
 		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
 	if h.Name = h.Address; !draft.IsName(h.Name) {
-		h.Name = "control-plane" // an IPv6 address is not a valid name
+		h.Name = "control-plane" // Use a fixed name, because an IPv6 address is not a valid host name.
 	}
 	if text, err = draft.File(draft.Input{Name: "cluster", Key: key, Hosts: []draft.Host{h}}); err != nil {
 		return "", "", errors.New("expected [USER@]HOST[:PORT], where HOST is an IP address or a DNS name")

@@ -26,23 +26,23 @@ const secretName = `(?:password|passwd|passphrase|secret|token|auth|key-data|` +
 // because agents never use them.
 var secrets = sync.OnceValue(func() []*regexp.Regexp {
 	return []*regexp.Regexp{
-		// a PEM private key, even if it is truncated
+		// Match a PEM private key, even if it is truncated.
 		regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
-		// a bootstrap token (Kubernetes' documentation, "Authenticating with Bootstrap Tokens")
+		// Match a bootstrap token (see "Authenticating with Bootstrap Tokens" in the Kubernetes documentation).
 		regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`),
-		// a key that decrypts backups
+		// Match an age secret key, which decrypts backups.
 		regexp.MustCompile(`AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+`),
-		// the arguments of a command that prints a password
+		// Match the arguments of a passwordCommand in the cluster file.
 		regexp.MustCompile(`passwordCommand\\*["']?\s*:\s*(\[(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\]])*\])`),
-		// a service account token (RFC 7519)
+		// Match a service account token (a JWT, RFC 7519).
 		regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]+`),
 		regexp.MustCompile(`(?i)\b(?:bearer|basic) ([A-Za-z0-9+/._~=-]{8,})`),
-		regexp.MustCompile(`://[^/\s:@"']+:([^/\s@"']+)@`), // a password in a URL
+		regexp.MustCompile(`://[^/\s:@"']+:([^/\s@"']+)@`), // Match a password in a URL.
 		regexp.MustCompile(`(?i)` + secretName + `\\*["']?\s*[:=]\s*\\*"([^"\\]+)`),
 		regexp.MustCompile(`(?i)` + secretName + `["']?\s*[:=]\s*'([^']+)`),
 		regexp.MustCompile(`(?i)` + secretName + `\\*["']?\s*[:=]\s*([^\s"'\\,;{}\[\]]{6,})`),
 		regexp.MustCompile(`(?i)--?[a-z-]*(?:password|token|secret|(?:secret|access|certificate)-key)\s+([^\s"'-][^\s"']{5,})`),
-		// container environment variables
+		// Match the values of container environment variables whose names suggest a secret.
 		regexp.MustCompile(
 			`(?i)name\\*["']?\s*:\s*\\*["']?[\w.-]*(?:password|passwd|secret|token|key)[\w.-]*\\*["']?,?\s*\\*["']?value\\*["']?\s*:\s*\\*["']?([^\s"'\\,}]+)`),
 	}
@@ -52,7 +52,7 @@ var secrets = sync.OnceValue(func() []*regexp.Regexp {
 type span struct{ from, to int }
 
 // redact removes the given passwords and everything that looks like a secret from a text, and returns the number of
-// pieces removed. All matches are found in the original text, so that removing one cannot hide another.
+// redactions. It searches only the original text, so that one redaction cannot prevent another match.
 func redact(text []byte, passwords ...string) ([]byte, int) {
 	spans := append(patternSpans(text), passwordSpans(text, passwords)...)
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
@@ -68,7 +68,7 @@ func redact(text []byte, passwords ...string) ([]byte, int) {
 	return append(out, text[end:]...), n
 }
 
-// patternSpans returns the places that look like secrets.
+// patternSpans returns the byte ranges of a text that look like secrets.
 func patternSpans(text []byte) []span {
 	var spans []span
 	for _, pattern := range secrets() {
@@ -82,10 +82,11 @@ func patternSpans(text []byte) []span {
 	return spans
 }
 
-// shortestPassword is the minimum length for removal by value. Shorter strings occur in every text.
+// shortestPassword is the minimum length at which a known password is redacted wherever it occurs. Shorter strings
+// would match in every text.
 const shortestPassword = 4
 
-// passwordSpans returns the places where a password occurs, plain or encoded.
+// passwordSpans returns the byte ranges of a text that contain one of the passwords, plain or encoded.
 func passwordSpans(text []byte, passwords []string) []span {
 	var spans []span
 	for _, password := range passwords {
@@ -108,7 +109,7 @@ func passwordSpans(text []byte, passwords []string) []span {
 
 // encodings returns the forms that a password takes in logs, JSON, URLs and Secrets.
 func encodings(password string) []string {
-	inJSON, _ := json.Marshal(password) // a string always encodes
+	inJSON, _ := json.Marshal(password) // Encoding a string as JSON cannot fail.
 	quoted := strconv.Quote(password)
 	forms := []string{password, string(inJSON[1 : len(inJSON)-1]), quoted[1 : len(quoted)-1], url.QueryEscape(password),
 		url.User(password).String(), base64.RawStdEncoding.EncodeToString([]byte(password))}

@@ -82,7 +82,7 @@ hosts:
 	}
 }
 
-// Any secret is removed completely, in every supported format.
+// Redaction removes an arbitrary secret completely, in every supported format.
 func FuzzRedact(f *testing.F) {
 	f.Add("hunter22xyz")
 	f.Add("c29tZSBzZWNyZXQ=")

@@ -90,7 +90,7 @@ func fileFields(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// jsonOutputs returns a sample of the value that each command prints as JSON.
+// jsonOutputs returns, for each command, a sample of the value that the command prints as JSON.
 func jsonOutputs() map[string]any {
 	return map[string]any{
 		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": converge.Status{}, "check": converge.Checks{},

@@ -84,7 +84,8 @@ resume.`,
 	return c
 }
 
-// reset resets or forgets hosts. If confirm is true, it asks for confirmation first.
+// reset uninstalls Kubernetes from the given hosts or, with --forget, only stops tracking them. It optionally asks for
+// confirmation first.
 func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm bool) error {
 	known := w.ResettableHosts()
 	for _, name := range names {

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestOutcomes checks the outcome that a run record reports for each kind of error.
+// TestOutcomes checks which outcome, such as "failed" or "declined", the run history shows for each kind of error.
 func TestOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		err  error

@@ -120,7 +120,7 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile,
 	ask func(converge.RestorePreview) error) error {
 	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
-		name = begun // resume with the same backup, even if a newer one exists by now
+		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
 	from := func(path string) error { return w.Restore(c.Context(), w.bundle, path, keys, ask) }
 	if isFile(name) {

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// A restore without a cluster file writes the one from the backup, unless the key file shows that the backup is from
-// another cluster.
+// If there is no cluster file, restore extracts the cluster file from the backup, unless the key file shows that the
+// backup is from another cluster.
 func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 	const stored = "../backup/testdata/"
 	must := func(content []byte, err error) []byte {

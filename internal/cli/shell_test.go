@@ -24,9 +24,9 @@ type shellToken struct {
 
 var assignment = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
-// shellCommands parses a script into commands. It supports only what the documentation uses: quoting, comments, line
-// continuations, command separators, pipes and redirections. It drops leading sudo and variable assignments. first is
-// the number of the script's first line.
+// shellCommands parses a script into commands, numbering its lines from the given start. It supports only what the
+// documentation uses: quoting, comments, line continuations, command separators, pipes and redirections. It drops
+// leading sudo and variable assignments.
 func shellCommands(script string, first int) ([]shellCommand, error) {
 	tokens, err := shellTokens(script, first)
 	if err != nil {
@@ -69,7 +69,7 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 func shellTokens(script string, line int) ([]shellToken, error) {
 	var tokens []shellToken
 	var word strings.Builder
-	in := false // inside a word
+	in := false // The flag is true while the tokenizer is inside a word.
 	end := func() {
 		if in {
 			tokens = append(tokens, shellToken{line: line, text: word.String()})

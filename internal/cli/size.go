@@ -92,7 +92,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 const diskResource = "ephemeral-storage"
 
 // kubelet returns the kubelet settings for the cluster file, and a worker's allocatable resources (nil without
-// --worker). If evict is true, the settings include the eviction thresholds.
+// --worker). The settings include eviction thresholds only if the user passed --eviction.
 func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[string]string, err error) {
 	has, err := parseQuantities("--worker", f.worker, nil)
 	if err != nil {
@@ -145,8 +145,8 @@ func formatQuantities(amounts map[string]resource.Quantity) map[string]string {
 	return list
 }
 
-// parseQuantities parses a flag's values by resource name. A percentage is allowed only for a resource whose total is
-// in totals.
+// parseQuantities parses a flag's values into quantities by resource name. A percentage is allowed only for a resource
+// whose total capacity is given.
 func parseQuantities(flag string, values map[string]string,
 	totals map[string]resource.Quantity) (map[string]resource.Quantity, error) {
 	list := map[string]resource.Quantity{}

@@ -47,7 +47,7 @@ func TestSize(t *testing.T) {
 	}
 }
 
-// The whole output is a valid cluster file with the requested number of nodes.
+// The whole output of "kubewright size" is a valid cluster file with the requested number of nodes.
 func TestSizeIsAFile(t *testing.T) {
 	for _, test := range []struct {
 		args                    string

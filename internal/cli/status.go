@@ -134,7 +134,7 @@ func statusSummary(s converge.Status) []string {
 	if s.Backups != nil {
 		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
 	}
-	// only if relevant, to save a line in --watch
+	// Show the capacity line only if it has something to report, to save a row in --watch.
 	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") {
 		list = append(list, fmt.Sprintf("Capacity: %s.", c.Text()))
 	}

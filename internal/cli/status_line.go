@@ -14,15 +14,16 @@ import (
 const quietTime = 15 * time.Second
 
 // statusLine shows the progress of a long operation. On a terminal, it redraws a single line; otherwise, it prints a
-// line every quietTime. It updates in the background until end is called.
+// line every quietTime. It updates in the background until its end method is called.
 type statusLine struct {
 	w     io.Writer
 	width int // terminal width in columns; 0 if w is not a terminal
 
-	mu      sync.Mutex
-	text    func() string // nil when idle
-	drawn   string        // the text currently on the terminal
-	printed time.Time     // when the last line was printed
+	mu sync.Mutex
+	// text returns the current progress message. It is nil while there is no progress to show.
+	text    func() string
+	drawn   string    // the text currently on the terminal
+	printed time.Time // when the last line was printed
 	stop    chan struct{}
 	stopped sync.WaitGroup
 }
@@ -94,7 +95,7 @@ func (s *statusLine) draw() {
 			fmt.Fprintf(s.w, "\r\x1b[K%s", line)
 		}
 	case s.printed.IsZero():
-		s.printed = time.Now() // operations shorter than quietTime print nothing
+		s.printed = time.Now() // Only start the clock, so that operations shorter than quietTime print nothing.
 	case time.Since(s.printed) >= quietTime:
 		s.printed = time.Now()
 		fmt.Fprintln(s.w, s.text())

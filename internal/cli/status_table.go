@@ -19,7 +19,7 @@ type statusTable struct {
 // statusRow is a row of a statusTable.
 type statusRow struct {
 	cells string
-	state converge.Health // the worst state in the row
+	state converge.Health // state is the worst health of the components in the row.
 }
 
 // write prints the table's header and the given rows.
@@ -93,7 +93,7 @@ func memberRole(m converge.MemberStatus) string {
 		return "leader"
 	case m.Learner:
 		return "learner"
-	case m.State != converge.Healthy: // an unhealthy member is not a follower
+	case m.State != converge.Healthy: // Show no Raft role for an unhealthy etcd member.
 		return "-"
 	}
 	return "follower"

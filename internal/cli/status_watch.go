@@ -81,7 +81,7 @@ func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(co
 // watchState is the state of the --watch display.
 type watchState struct {
 	status          converge.Status
-	updatedAt       time.Time     // when status was received
+	updatedAt       time.Time     // updatedAt is the time at which the cluster status was received.
 	refreshingSince time.Time     // start of the current refresh; zero between refreshes
 	interval        time.Duration // pause between refreshes
 }
@@ -99,11 +99,12 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	}
 	rows := []ui.Row{{Text: head}}
 	if room > 2 {
-		rows = append([]ui.Row{{}}, rows...) // the cursor's line
+		rows = append([]ui.Row{{}}, rows...) // Leave the first row empty for the cursor.
 	}
 	sums := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
-	// Drop the summary to make room for problems, unless the problems would not all fit anyway.
-	const few = 6 // findings
+	// Drop the summary if that makes all problems fit. If they would not all fit anyway, keep the summary as long as
+	// this many rows remain for problems.
+	const few = 6
 	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1
 	if n <= beside || n > room-len(rows) && beside >= few {
 		for _, line := range sums {
@@ -144,8 +145,8 @@ func nodesText(s converge.Status) string {
 	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, planes, len(s.ControlPlanes))
 }
 
-// findingRows renders problems and then warnings in at most room rows. It uses the most detailed form that fits: with
-// fixes, with full messages, or one row each.
+// findingRows renders problems and then warnings within the given number of rows. It uses the most detailed form that
+// fits: with fixes, with full messages, or one row each.
 func findingRows(s converge.Status, width, room int) []ui.Row {
 	if len(s.Findings) == 0 {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
@@ -165,7 +166,8 @@ func findingRows(s converge.Status, width, room int) []ui.Row {
 				append(withFixes, ui.Row{Text: line, Red: red})
 		}
 		fix, _, commands := strings.Cut(f.Remedy, "\n")
-		if commands { // commands take too many rows, and are hard to copy from a changing screen
+		// Omit the commands of a suggested fix: they take too many rows, and are hard to copy from a changing screen.
+		if commands {
 			fix += " Run \"kubewright status\" to see the commands"
 		}
 		for _, line := range ui.Fold(fix, width-4, 4) {
@@ -187,17 +189,17 @@ func findingRows(s converge.Status, width, room int) []ui.Row {
 	return append(short[:room-1], ui.Row{Text: fmt.Sprintf("and %d more", more), Red: short[room-1].Red})
 }
 
-// tableRows renders the tables in at most room rows. Unhealthy rows get space first, and any remaining space goes to
-// complete tables, in order.
+// tableRows renders the status tables within the given number of rows. Unhealthy rows get space first, and any
+// remaining space goes to complete tables, in order.
 func tableRows(tables []statusTable, room int) []ui.Row {
 	taken := func(shown, all int) int {
 		switch shown {
 		case 0:
 			return 0
 		case all:
-			return 2 + shown // plus a blank row and the header
+			return 2 + shown // A table also needs a blank row and a header.
 		}
-		return 3 + shown // plus the "and N more" row
+		return 3 + shown // A truncated table also needs an "and N more" row.
 	}
 	shown, unhealthy := make([][]statusRow, len(tables)), make([]int, len(tables))
 	for i, t := range tables {

@@ -204,14 +204,14 @@ type archive struct {
 	dir     string // top-level directory in the archive
 	files   int
 	removed int // number of redactions
-	// passwords are removed wherever they occur.
+	// passwords lists the known passwords, which are redacted wherever they occur in the archive.
 	passwords []string
 
 	content bytes.Buffer
 	zip     *gzip.Writer
 	tar     *tar.Writer
 	made    time.Time
-	err     error // all errors so far
+	err     error // err joins all errors that occurred while building the archive.
 }
 
 func newArchive(dir string) *archive {

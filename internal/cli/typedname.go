@@ -39,7 +39,7 @@ func (n nameConfirmation) checkName(file, cluster string) error {
 	return nil
 }
 
-// ask prompts for the cluster name, unless flags have already confirmed it.
+// ask prompts the user to type the cluster name, unless --yes has already confirmed the operation.
 func (n nameConfirmation) ask(c *cobra.Command, cluster string) error {
 	if n.yes {
 		return nil

@@ -29,7 +29,7 @@ func explainArguments(c *cobra.Command) {
 }
 
 // unknownCommand returns an error if the first argument is an unknown subcommand. If the command also accepts a file
-// there, the argument is treated as a file unless no such file exists and it resembles a command.
+// there, the argument is an error only if no such file exists and the argument resembles a command.
 func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string) error {
 	if !c.HasSubCommands() || len(args) == 0 {
 		return nil
@@ -51,7 +51,8 @@ func explainFlags(c *cobra.Command, err error) error {
 	}
 	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
 		if err := c.ValidateArgs(args[:1]); err != nil {
-			return err // the flag may belong to the intended subcommand
+			// Report the unknown subcommand instead of the flag, which may be valid for the intended subcommand.
+			return err
 		}
 	}
 	// Also handle long flags typed with one dash, as in Terraform.
@@ -92,7 +93,8 @@ func similarCommands(c *cobra.Command, typed string) []string {
 	return similar(typed, names, c.CommandPath()+" ")
 }
 
-// similar returns the names that are closest to typed or start with it, each with prefix prepended.
+// similar returns the names that are closest to the user's input or start with it, each with the given prefix
+// prepended.
 func similar(typed string, names []string, prefix string) []string {
 	matcher := &cobra.Command{} // cobra exposes its edit distance only through commands
 	for _, name := range names {

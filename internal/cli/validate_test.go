@@ -59,7 +59,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// plan also prints cluster file warnings. This plan fails before any host is contacted.
+// "kubewright plan" prints warnings about the cluster file too. In this test, the command fails before any host is
+// contacted.
 func TestPlanWarns(t *testing.T) {
 	root := newRoot(nil)
 	root.SetArgs([]string{"plan", "-", "--store", t.TempDir(), "--kubernetes", "v1.36.4"})

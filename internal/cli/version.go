@@ -16,8 +16,9 @@ import (
 type programVersion struct {
 	// Version is the module version, such as "v1.2.3". It is a pseudo-version for a build from an untagged commit, and
 	// "(devel)" for a build without version control information.
-	Version  string `json:"version"`
-	Commit   string `json:"commit,omitempty"` // ends in "+dirty" if there were uncommitted changes
+	Version string `json:"version"`
+	// Commit is the Git revision. It ends in "+dirty" if the build had uncommitted changes.
+	Commit   string `json:"commit,omitempty"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 	// Kubernetes lists the versions that the program can build bundles for, newest first.

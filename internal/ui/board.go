@@ -14,10 +14,11 @@ import (
 // board holds the state of a run for the live display: the running steps and their start times, the waiting hosts and
 // their reasons, and the failures. It consumes events and produces rows (see boardrows.go), and does no I/O.
 type board struct {
-	what        string    // the command and cluster, for example "apply prod"
-	start       time.Time // start of the run
-	round       int       // 0 until the first round starts
-	total       int       // number of steps in this round
+	what  string    // the command and cluster, for example "apply prod"
+	start time.Time // start is the time at which the run started.
+	// round numbers the current plan-and-apply pass of the run. It is 0 until the first pass starts.
+	round       int
+	total       int // total is the number of steps in the current plan-and-apply pass.
 	done        int
 	failed      int
 	skipped     int
@@ -25,22 +26,25 @@ type board struct {
 	over        bool
 	hosts       map[string]*boardHost
 	names       []string // host names in display order
-	widestName  int      // in terminal columns
-	widestStep  int      // widest step name so far, which keeps the columns from shifting
+	widestName  int      // widestName is the width of the longest host name, in terminal columns.
+	// widestStep is the width of the longest step name so far. It never shrinks, so the columns do not shift back and
+	// forth.
+	widestStep int
 }
 
 // boardHost holds the displayed state of one host.
 type boardHost struct {
 	name        string
-	since       time.Time     // when the host began to connect, wait or idle
+	since       time.Time     // since is the time at which the host began to connect, wait or idle.
 	connecting  string        // progress message while connecting, otherwise empty
 	unreachable string        // why the host is unreachable
 	running     []runningStep // running steps, oldest first
 	last        string        // display name of the step that ended last
-	done        int           // number of steps done in this round
-	failures    []string      // for example "etcd: disk full"
+	done        int           // done counts the host's finished steps in the current plan-and-apply pass.
+	failures    []string      // failures describes the host's failed steps, for example "etcd: disk full".
 	skipped     string        // why a step was skipped
-	wait        *run.Wait     // nil if a step is running or none is left
+	// wait describes what the host waits for. It is nil if the host is running a step or has no steps left.
+	wait *run.Wait
 }
 
 // runningStep is the displayed state of a running step.
@@ -49,12 +53,12 @@ type runningStep struct {
 	since    time.Time
 	resource string
 	message  string
-	waits    bool // whether message explains why the step is stalled
+	waits    bool // waits is true if the message field explains why the step is stalled.
 }
 
 func newBoard() *board { return &board{hosts: map[string]*boardHost{}} }
 
-// host returns the state of a host, and creates it on first use.
+// host returns the displayed state of a host, which it creates on first use.
 func (b *board) host(name string) *boardHost {
 	h := b.hosts[name]
 	if h == nil {
@@ -77,7 +81,7 @@ func (h *boardHost) step(name string) *runningStep {
 	return nil
 }
 
-// event updates the board from an event.
+// event updates the state of the live progress display from an event.
 func (b *board) event(v event.Event) {
 	switch v.Kind {
 	case event.RunStarted:
@@ -105,7 +109,7 @@ func (b *board) event(v event.Event) {
 	}
 }
 
-// connection handles an event about a host's connection.
+// connection updates the live progress display from an event about a host's connection.
 func (b *board) connection(h *boardHost, v event.Event) {
 	switch v.Kind {
 	case event.HostConnecting:
@@ -123,7 +127,7 @@ func (b *board) connection(h *boardHost, v event.Event) {
 	}
 }
 
-// work handles an event about a step or one of its resources.
+// work updates the live progress display from an event about a step or one of its resources.
 func (b *board) work(h *boardHost, v event.Event) {
 	s := h.step(v.Step)
 	ended := func() {
@@ -162,7 +166,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 	}
 }
 
-// waits replaces the list of waiting hosts.
+// waits replaces the list of hosts that the live progress display shows as waiting.
 func (b *board) waits(list []run.Wait) {
 	for _, h := range b.hosts {
 		h.wait = nil

@@ -57,7 +57,7 @@ const refused = "http-answers kube-apiserver: kube-apiserver: dial tcp 10.0.0.11
 	"static-pod kube-apiserver: " +
 	"the kubelet has not started kube-apiserver; \"journalctl -u kubelet\" says why"
 
-// fiveHosts returns a board in the middle of a first installation.
+// fiveHosts returns the state of the live progress display for five hosts in the middle of a first installation.
 func fiveHosts() *story {
 	s := newStory()
 	for _, h := range []string{"cp2", "w10", "w9", "cp1", "w8"} {
@@ -89,7 +89,7 @@ func fiveHosts() *story {
 	return s
 }
 
-// manyHosts returns a board of 500 hosts in the middle of an upgrade.
+// manyHosts returns the state of the live progress display for 500 hosts in the middle of an upgrade.
 func manyHosts() *story {
 	s := newStory()
 	name := func(i int) string {
@@ -119,7 +119,7 @@ func manyHosts() *story {
 		case i == 0:
 			s.send(newEvent(event.StepStarted, h, "control plane"),
 				withMessage(newEvent(event.StepWaiting, h, "control plane"), refused))
-		case i < 20: // nothing to do
+		case i < 20: // These hosts have nothing to do.
 		case i < 60:
 			s.send(newEvent(event.StepStarted, h, "images"), newEvent(event.StepDone, h, "images"))
 		case i < 64:
@@ -148,7 +148,7 @@ func manyHosts() *story {
 	return s
 }
 
-// TestRows compares boards of 5 and 500 hosts with golden files, at several terminal sizes.
+// TestRows compares the live progress display for 5 and 500 hosts with golden files, at several terminal sizes.
 func TestRows(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -182,7 +182,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestRowsFit checks that rows fit the terminal at every stage of a run, even at absurd sizes.
+// TestRowsFit checks that the live progress display fits the terminal throughout a run, even at absurd terminal sizes.
 func TestRowsFit(t *testing.T) {
 	connecting := newStory()
 	for i := range 30 {
@@ -208,7 +208,7 @@ func TestRowsFit(t *testing.T) {
 	}
 }
 
-// TestHosts checks the row of a single host in each state.
+// TestHosts checks a host's row in the live progress display, for each state of the host.
 func TestHosts(t *testing.T) {
 	m, other := plan.StepID{Host: "m", Name: "kubelet"}, plan.StepID{Host: "cp", Name: "joining"}
 	waits := run.Wait{Step: m, For: "cp joining", Of: []plan.StepID{other}}
@@ -372,7 +372,8 @@ func TestHead(t *testing.T) {
 	}
 }
 
-// BenchmarkBoard measures ten events followed by one frame for 500 hosts.
+// BenchmarkBoard measures how long the live progress display for 500 hosts takes to process ten events and render one
+// frame.
 func BenchmarkBoard(b *testing.B) {
 	s := manyHosts()
 	for b.Loop() {

@@ -9,14 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// hostLine holds the cells of a host's row.
+// hostLine holds the cells of a host's row in the live progress display.
 type hostLine struct {
 	name    string
 	elapsed string // time spent in the current state
 	what    string
-	more    int // number of other running steps
+	more    int // more counts the host's running steps other than the step shown.
 	text    string
-	stuck   bool // whether text explains why the host is stalled
+	stuck   bool // stuck is true if the text field explains why the host is stalled.
 	red     bool
 }
 
@@ -74,7 +74,8 @@ func (s runningStep) text() string {
 	return s.resource + ": " + s.message
 }
 
-// Terminal widths. Below narrow, the step name has no column of its own; below veryNarrow, rows are not indented.
+// Terminal widths, in columns, at which the layout changes. Below the first, the step name has no column of its own;
+// below the second, rows are not indented.
 const (
 	narrow     = 100
 	veryNarrow = 60
@@ -108,10 +109,10 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 	return rows
 }
 
-// details returns at most room rows that explain why hosts are stalled, where the host's own row was truncated or shows
-// a different running step.
+// details returns up to the given number of extra rows that explain why hosts are stalled. It covers hosts whose own
+// row was truncated or shows a different running step.
 func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
-	const indent, most = "  ", 3 // most is the row limit per explanation
+	const indent, most = "  ", 3 // Each explanation may take at most this many rows.
 	type detail struct {
 		text string
 		red  bool

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// hostState classifies a host for the display.
+// hostState classifies a host for the live progress display.
 type hostState int
 
 const (
-	failing     hostState = iota // one of its steps failed
-	unreachable                  // it cannot be reached
-	working                      // a step is running or has only just ended
-	connecting                   // a connection is being opened
-	waiting                      // it has steps left that cannot start yet
-	leftOut                      // its remaining steps were skipped
-	finished                     // all its steps are done
-	unused                       // it has had nothing to do so far
+	failing     hostState = iota // One of the host's steps failed.
+	unreachable                  // The host cannot be reached.
+	working                      // The host is running a step, or has only just ended one.
+	connecting                   // A connection to the host is being opened.
+	waiting                      // The host has steps left that cannot start yet.
+	leftOut                      // The host's remaining steps were skipped.
+	finished                     // All of the host's steps are done.
+	unused                       // The host has had nothing to do so far.
 )
 
 // workingGrace is how long a host is still shown as working after a step ends, because its next step is reported
@@ -47,8 +47,9 @@ func (b *board) state(h *boardHost, now time.Time) hostState {
 	return unused
 }
 
-// rows returns the live display, which is shorter and narrower than the terminal. It has one row per host if they fit.
-// Otherwise it counts the hosts by state and lists the most relevant ones. The first row is left empty for the cursor.
+// rows renders the live progress display, which is shorter and narrower than the terminal. The display has one row per
+// host if all hosts fit. Otherwise it counts the hosts by state and lists the most relevant ones. The first row is left
+// empty for the cursor.
 func (b *board) rows(now time.Time, width, height int) []Row {
 	if b.what == "" || b.over {
 		return nil

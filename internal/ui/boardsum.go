@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// sum returns rows that count the hosts in each state. It shortens the list of waits to fit into room rows.
+// sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the
+// given number of rows.
 func (b *board) sum(now time.Time, width, room int) []Row {
 	of := map[hostState][]*boardHost{}
 	for _, name := range b.names {
@@ -52,7 +53,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 	}
 	add("done", len(of[finished]), idle, false)
 	add("running", len(of[working])+len(of[connecting]), tally(slices.Concat(of[working], of[connecting])), false)
-	const shownWaits = 4 // maximum number of rows
+	const shownWaits = 4 // At most this many rows describe what hosts are waiting for.
 	what := "waiting"
 	for _, text := range b.waitTexts(of[waiting], width-labels, max(1, min(shownWaits, (room-len(rows))/4))) {
 		add(what, len(of[waiting]), text, false)
@@ -97,7 +98,7 @@ type waitGroup struct {
 	text string
 }
 
-// waitTexts describes what hosts wait for and why, in at least one and at most room rows.
+// waitTexts describes what hosts wait for and why. It returns at least one row, and at most the given number.
 func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if len(hosts) == 0 {
 		return []string{""}

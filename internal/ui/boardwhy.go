@@ -11,7 +11,7 @@ import (
 // waitsFor is the prefix of a waiting host's message.
 const waitsFor = "waiting for "
 
-// waitText describes what a host waits for, and why that is not ready.
+// waitText describes what a host is waiting for, followed by the cause of the delay if it is known.
 func (b *board) waitText(w *run.Wait) string {
 	if why := b.rootCause(w); why != "" {
 		return DisplaySteps(w.For) + ": " + why
@@ -19,11 +19,11 @@ func (b *board) waitText(w *run.Wait) string {
 	return DisplaySteps(w.For)
 }
 
-// rootCause explains a wait. It follows the chain of waiting hosts to the running step, refused slot or unreachable
-// host at its end.
+// rootCause explains why a host is waiting. It follows the chain of hosts that wait for each other until it finds a
+// running step, an unreachable host, or a step that may not disrupt its host yet.
 func (b *board) rootCause(w *run.Wait) string {
 	known := w.For
-	for i := range len(b.hosts) { // a chain cannot be longer than the number of hosts
+	for i := range len(b.hosts) { // A chain of waiting hosts cannot be longer than the number of hosts.
 		if w.Why != "" && i > 0 {
 			return fmt.Sprintf("%s is waiting for %s: %s", w.Step.Display(), w.For, w.Why)
 		}
@@ -64,8 +64,8 @@ func (b *board) firstRunning(of []plan.StepID, known string) (string, bool) {
 	return "", false
 }
 
-// stepText describes the progress of a step that others wait for. It omits the step's name if it equals known, which is
-// already shown.
+// stepText describes the progress of a step that other steps wait for. It omits the step's name if the caller already
+// shows that name.
 func stepText(id plan.StepID, s runningStep, known string) string {
 	text := cmp.Or(s.text(), "in progress")
 	if id.String() == known {

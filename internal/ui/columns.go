@@ -12,7 +12,7 @@ import (
 // and zero for combining characters.
 func RuneWidth(r rune) int {
 	switch {
-	case r < 0x300: // neither wide nor combining
+	case r < 0x300: // Characters below U+0300 are neither wide nor combining.
 		return 1
 	case unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf):
 		return 0
@@ -34,7 +34,7 @@ func columns(s string) int {
 }
 
 // plainText replaces control characters with spaces, so that output from other programs cannot control the terminal. It
-// keeps newlines if lines is true.
+// optionally keeps newlines.
 func plainText(s string, lines bool) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -64,7 +64,7 @@ const ellipsis = "…"
 // Cut returns s as a single line, truncated to n columns.
 func Cut(s string, n int) string {
 	s = plainText(s, false)
-	used, fits := 0, 0 // fits is the last offset that leaves room for the ellipsis
+	used, fits := 0, 0 // The fits variable is the last byte offset that leaves room for the ellipsis.
 	for i, r := range s {
 		if used < n {
 			fits = i

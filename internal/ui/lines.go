@@ -11,23 +11,26 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// longWait is how long a host must wait for others before a line is printed about it. Shorter waits are frequent, and
-// evident from the lines about steps.
+// longWait is the time that a host must wait for other hosts before the wait is logged. Shorter waits are frequent, and
+// evident from the log lines about steps.
 const longWait = 10 * time.Second
 
-// lines is a view that writes events one after another, and reports each long wait once.
+// lines is the View for logs and JSON output. It writes events one after another, and reports once when a host has been
+// waiting for a long time.
 type lines struct {
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
 
-	mu          sync.Mutex
-	write       func(event.Event)
-	waits       []run.Wait
-	since       map[wait]time.Time // start of each wait; zero once it has been reported
+	mu    sync.Mutex
+	write func(event.Event)
+	waits []run.Wait
+	// since holds the time at which each step began to wait, or zero once that wait has been reported.
+	since       map[wait]time.Time
 	interrupted bool
 }
 
-// wait identifies a wait. It excludes the reason, which can change while the wait lasts.
+// wait identifies a waiting step and the condition that it waits for. It excludes the reason for the delay, which can
+// change while the step waits.
 type wait struct {
 	step plan.StepID
 	what string
@@ -81,7 +84,7 @@ func (l *lines) Waits(list []run.Wait) {
 	l.waits, l.since = list, since
 }
 
-// reportLongWaits writes an event for each long wait that has not been reported yet.
+// reportLongWaits writes an event for each host that has been waiting for a long time and has not been reported yet.
 func (l *lines) reportLongWaits(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -44,9 +44,9 @@ type region struct {
 	below         bool  // whether the cursor was left below the rows
 }
 
-// frame returns the bytes that print the permanent lines in stays and then redraw the region with rows, or nil if
-// nothing changed. The rows must be narrower and fewer than the terminal's; permanent lines may have any length. If
-// below is true, the cursor is left below the region, where the next program would write if this one is killed.
+// frame returns the bytes that print new permanent lines and then redraw the live rows below them, or nil if nothing
+// changed. The live rows must be narrower and fewer than the terminal's; permanent lines may have any length.
+// Optionally, the cursor is left below the live rows, where the next program would write if this program is killed.
 func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
 	if !resized && len(stays) == 0 && below == r.below && slices.Equal(rows, r.rows) ||
@@ -102,7 +102,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	return b.Bytes()
 }
 
-// leave returns the bytes that move the cursor below the region, leaving its rows on screen.
+// leave returns the bytes that move the cursor below the live display, which stays on screen.
 func (r *region) leave() []byte {
 	if len(r.rows) == 0 || r.below {
 		return nil

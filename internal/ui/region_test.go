@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// drawn is a region together with the fake screen that it draws on.
+// drawn combines the terminal area that is redrawn in place with the fake screen that displays it.
 type drawn struct {
 	*screen
 	region
@@ -15,7 +15,7 @@ func newDrawn(t *testing.T, width, height int) *drawn {
 	return &drawn{newScreen(t, width, height), region{color: true}}
 }
 
-// draw prints the permanent lines in stays, and then draws rows, which are separated by "|".
+// draw prints lines for the scrollback, and then draws the live rows, which are given as one string separated by "|".
 func (d *drawn) draw(rows string, stays ...Row) {
 	d.drawAt(rows, false, stays...)
 }
@@ -38,7 +38,7 @@ func (d *drawn) height() int { return d.screen.height }
 func TestRegion(t *testing.T) {
 	d := newDrawn(t, 20, 6)
 	_, _ = d.Write([]byte("$ ap"))
-	d.draw("") // an empty region writes nothing
+	d.draw("") // Drawing no rows writes nothing to the terminal.
 	_, _ = d.Write([]byte("ply\r\n"))
 	d.draw("a|b|c")
 	d.want("$ apply", "a", "b", "c")
@@ -56,13 +56,13 @@ func TestRegion(t *testing.T) {
 	if d.writes != n {
 		t.Error("a frame was written although nothing changed")
 	}
-	// Permanent lines, one of them wider than the screen.
+	// Print lines for the scrollback, including one that is wider than the screen.
 	d.draw("a|b", Row{"m1: FAILED", true}, Row{"a note that is longer than a row", false})
 	d.want("$ apply", "m1: FAILED", "a note that is longe", "r than a row", "a", "b")
 	if !d.reds["m1: FAILED"] || len(d.reds) > 10 {
 		t.Errorf("red rows = %v", d.reds)
 	}
-	// More rows than fit below the permanent lines.
+	// Draw more live rows than fit below the printed lines, so that the screen scrolls.
 	d.draw("a|b|c|d|e", Row{Text: "another"})
 	d.want("another", "a", "b", "c", "d", "e")
 	d.wantHistory("$ apply", "m1: FAILED", "a note that is longe", "r than a row")
@@ -74,7 +74,7 @@ func TestRegion(t *testing.T) {
 	}
 }
 
-// TestRegionAtTheTop covers a region that starts at the first row of the screen.
+// TestRegionAtTheTop checks redrawing when the live display starts at the first row of the screen.
 func TestRegionAtTheTop(t *testing.T) {
 	d := newDrawn(t, 20, 4)
 	d.draw("a|b|c")
@@ -86,7 +86,7 @@ func TestRegionAtTheTop(t *testing.T) {
 	d.want("stays")
 }
 
-// TestKeys covers key presses that the terminal echoes.
+// TestKeys checks that key presses echoed by the terminal do not corrupt the live display.
 func TestKeys(t *testing.T) {
 	d := newDrawn(t, 20, 6)
 	_, _ = d.Write([]byte("$ apply\r\n"))
@@ -96,7 +96,7 @@ func TestKeys(t *testing.T) {
 	d.want("$ apply", "", "A", "B", "C")
 }
 
-// TestResize makes the terminal narrower, shorter, wider and taller while a region is shown.
+// TestResize makes the terminal narrower, shorter, wider and taller while the live display is shown.
 func TestResize(t *testing.T) {
 	for _, below := range []bool{false, true} {
 		d := newDrawn(t, 20, 10)
@@ -107,7 +107,8 @@ func TestResize(t *testing.T) {
 		d.want("$ apply", "", "twelve", "c", "four…")
 		d.resize(30, 5)
 		d.drawAt("|twelve chars|c|fourteen chars", below)
-		if !below { // otherwise one row has scrolled off
+		// Skip this check if the cursor is below the live display, because one row has then scrolled off the screen.
+		if !below {
 			d.want("$ apply", "", "twelve chars", "c", "fourteen chars")
 		}
 		d.resize(30, 12)
@@ -118,7 +119,7 @@ func TestResize(t *testing.T) {
 	}
 }
 
-// TestBelow checks that the cursor can be left below the region, where the next program writes.
+// TestBelow checks that the cursor can be left below the live display, where the next program writes.
 func TestBelow(t *testing.T) {
 	d := newDrawn(t, 20, 5)
 	_, _ = d.Write([]byte("$ apply\r\n"))

@@ -12,10 +12,10 @@ import (
 // scrollback, and checks that each frame restores the modes that it changed.
 type screen struct {
 	t             *testing.T
-	mu            sync.Mutex // held during writes and resizes
+	mu            sync.Mutex // This mutex is held during writes and resizes.
 	width, height int
 	history       []string // rows that scrolled off the top
-	rows          [][]rune // a wide character is followed by a zero
+	rows          [][]rune // rows holds the visible characters. A wide character is followed by a zero rune.
 	x, y          int
 	savedX        int
 	savedY        int
@@ -70,7 +70,8 @@ func (s *screen) take(written string) (rest string) {
 		goToSaved:  func() { s.x, s.y = min(s.savedX, s.width-1), min(s.savedY, s.height-1) },
 		clearRight: func() { s.rows[s.y] = s.rows[s.y][:min(len(s.rows[s.y]), s.x)] },
 		clearBelow: func() {
-			if s.x == 0 && s.y == 0 { // as tmux does
+			// Like tmux, copy the screen to the scrollback when it is cleared from the top left corner.
+			if s.x == 0 && s.y == 0 {
 				s.history = append(s.history, s.text()...)
 			}
 			s.rows[s.y] = s.rows[s.y][:min(len(s.rows[s.y]), s.x)]

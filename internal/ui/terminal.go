@@ -12,19 +12,21 @@ import (
 // frameTime is the minimum interval between redraws, and the delay until a resize is noticed.
 const frameTime = 100 * time.Millisecond
 
-// terminal is a view that redraws the state of a run below the permanent lines. Events only update the state. A
-// separate goroutine draws each frame with a single write, so senders of events do not wait for the terminal.
+// terminal is the View that draws a live progress display below the lines that stay in the scrollback. Events only
+// update the display's state. A separate goroutine draws each frame with a single write, so senders of events do not
+// wait for the terminal.
 type terminal struct {
 	w    io.Writer
 	size func() (width, height int)
 
-	drawing sync.Mutex // held while drawing
+	drawing sync.Mutex // This mutex is held while a frame is drawn.
 	region  region
 
-	mu      sync.Mutex // guards the fields below; never held while writing, because a terminal can block
+	// mu guards the fields below. It is never held during a write, because a terminal can block.
+	mu      sync.Mutex
 	board   *board
-	content Content // nil shows the run
-	stays   []Row   // permanent lines to print before the next frame
+	content Content // content replaces the run's progress in the live display, unless it is nil.
+	stays   []Row   // stays holds the lines to print into the scrollback before the next frame.
 	changed bool
 	second  int64 // Unix time of the last frame; elapsed times are redrawn every second
 	paused  bool
@@ -109,7 +111,7 @@ func (t *terminal) write(frame []byte) {
 	}
 }
 
-// clear erases the live display and leaves only the permanent lines.
+// clear erases the live display and leaves only the lines meant for the scrollback, such as failures.
 func (t *terminal) clear() {
 	width, height := t.size()
 	t.mu.Lock()
@@ -148,7 +150,7 @@ func (t *terminal) Close() {
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
-	if shown { // the user asked for this content, so leave it on screen
+	if shown { // Leave the output of a command such as "status --watch" on screen, because the user asked for it.
 		t.write(t.region.leave())
 		return
 	}

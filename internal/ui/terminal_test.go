@@ -73,7 +73,7 @@ func TestTerminal(t *testing.T) {
 		// Text from hosts cannot control the terminal.
 		v.send(event.Event{Kind: event.Note, Host: "m1", Message: "\x1b[2Jhello\x07\nsecond"})
 		has("with a note", "m1:  [2Jhello\nsecond\n\napply prod")
-		// More hosts than rows.
+		// Start steps on more hosts than the terminal has rows.
 		for i := range 500 {
 			v.send(newEvent(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
 		}
@@ -182,7 +182,7 @@ func TestStoppedTerminal(t *testing.T) {
 	})
 }
 
-// TestShow covers custom content instead of a run.
+// TestShow checks that the live display can show custom content instead of a run's progress.
 func TestShow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newLive(t, 70, 10)

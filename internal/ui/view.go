@@ -26,19 +26,20 @@ type View interface {
 	// Pause clears the live display, so that the caller can print or prompt. Resume restores it.
 	Pause()
 	Resume()
-	// Close stops drawing and leaves the permanent lines on screen.
+	// Close stops drawing. Lines meant for the scrollback, such as failures, stay on screen.
 	Close()
 }
 
-// Live is a terminal view that can also show content other than a run.
+// Live is a terminal View that can also show content other than a run's progress, such as "status --watch".
 type Live interface {
 	View
-	// Show displays content below the permanent lines from now on. Close leaves it on screen.
+	// Show replaces the live progress display with the given content from now on. The content stays on screen after
+	// Close.
 	Show(content Content)
 }
 
-// Content returns the rows to show at a given time. They must be narrower than width and fewer than height. It is
-// called after an update, after a resize, and once per second.
+// Content is a function that returns the rows of a live display at a given time. The rows must be narrower and fewer
+// than the terminal's. It is called after an update, after a resize, and once per second.
 type Content func(now time.Time, width, height int) []Row
 
 // New returns a view for w: JSON lines if jsonLines is true, a live display if w is a terminal, and plain lines
@@ -59,7 +60,7 @@ func New(w io.Writer, jsonLines bool) View {
 		})
 	}
 	start := time.Now()
-	return newLines(func(v event.Event) { // plain lines, suitable for a log
+	return newLines(func(v event.Event) { // Without a terminal, print plain lines that are suitable for a log.
 		if line := Line(v); line != "" {
 			_, _ = fmt.Fprintf(w, "%6.1fs  %s\n", time.Since(start).Seconds(), line)
 		}

@@ -46,7 +46,7 @@ func TestPlainAndJSON(t *testing.T) {
 	}
 }
 
-// A long wait is reported once, with what the host waits for.
+// If a host waits for a long time, the log reports this once, and names what the host waits for.
 func TestLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var plain, lines bytes.Buffer
@@ -63,7 +63,7 @@ func TestLongWaits(t *testing.T) {
 		}
 		waits("m2", "m3", "m4")
 		time.Sleep(5 * time.Second)
-		waits("m2", "m3", "m5") // m4 has started
+		waits("m2", "m3", "m5") // Host m4 is no longer waiting.
 		for _, v := range []View{p, j} {
 			v.Event(event.Event{Kind: event.StepStarted, Host: "m3", Step: "kubelet"})
 		}

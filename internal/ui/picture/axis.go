@@ -53,27 +53,28 @@ func round(d time.Duration) string {
 	return s
 }
 
-// share returns at as a fraction of total, between 0 and 1.
+// share returns a duration as a fraction of the total duration, between 0 and 1.
 func share(at, total time.Duration) float64 {
 	return min(max(float64(at)/float64(max(total, 1)), 0), 1)
 }
 
-// mark is a labeled vertical line at a point in time.
+// mark is a labeled vertical line in the timeline chart, such as at an interrupt.
 type mark struct {
 	X, Class, Text string
-	// Named reports whether there is room for the text, and Left whether it goes to the left of the line.
+	// Named is true if there is room to draw the label. Left is true if the label goes to the left of the vertical
+	// line.
 	Named, Left bool
 
-	late bool // whether the mark is close to the label at the end of the axis
+	late bool // late is true if the vertical line is close to the label at the end of the time axis.
 }
 
-// markRoom is the fraction of the chart's width that a mark's label needs on a narrow page.
+// markRoom is the fraction of the chart's width that the label of a vertical line needs on a narrow page.
 const markRoom = 0.12
 
-// marks returns a mark for the start of each round and for each interrupt.
+// marks returns a labeled vertical line for the start of each plan-and-apply pass and for each interrupt.
 func marks(t *run.Timeline, total time.Duration) []mark {
 	var all []mark
-	free := 0.0 // the position from which there is room for another label
+	free := 0.0 // free is the leftmost position at which another label fits.
 	add := func(at time.Duration, class, text string) {
 		x := share(at, total)
 		m := mark{X: percent(x), Class: class, Text: text, Left: x > 1-markRoom, late: x > 1-2*markRoom}

@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// bar is the drawing of a span. Its horizontal position and width are percentages of the chart; those of its waits and
-// retries are percentages of the bar.
+// bar is the rectangle that represents a step or another timed activity in the timeline chart. Its position and width
+// are percentages of the chart; the positions of its waits and retries are percentages of the bar.
 type bar struct {
 	X, Width string
 	Y        int
@@ -26,21 +26,21 @@ type bar struct {
 // segment is a horizontal section of a bar or line.
 type segment struct{ X, Width, Class string }
 
-// sign marks a point in time, such as a retry or a lost connection.
+// sign is a marker in the timeline chart for a single event, such as a retry or a lost connection.
 type sign struct {
 	X, Tell string
 	Y       int
 }
 
-// The minimum visible width of a truncated label, in pixels. On the critical path, showing the position number is
-// enough.
+// The minimum visible width of a truncated label, in pixels. For a step on the critical path, the label only needs to
+// show the step's number.
 const (
 	leastLabel  = 30
 	leastNumber = 18
 )
 
-// drawBar draws a span. Its label may use the lane up to next, the start of the following span, minus taken pixels that
-// another label uses.
+// drawBar returns the timeline bar for a step or another timed activity. The bar's label may extend to the start of the
+// next bar on the same line, minus the pixels that another label takes.
 func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
 		Tell: tooltip(s)}
@@ -75,17 +75,18 @@ func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 	return b
 }
 
-// pack distributes spans over lanes so that they do not overlap. Spans on the critical path, which are sequential, go
-// into the first lane.
+// pack distributes the timeline bars of one row over lanes (sub-rows) so that they do not overlap. Bars on the critical
+// path, which are sequential, go into the first lane.
 func pack(spans []*run.Span) [][]*run.Span {
-	const alike = 100 * time.Millisecond // among spans that start this close together, the longest comes first
+	// Among bars that start this close together, the longest is placed first.
+	const alike = 100 * time.Millisecond
 	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *run.Span) int {
 		if (a.Critical > 0) != (b.Critical > 0) {
 			return cmp.Compare(b.Critical, a.Critical)
 		}
 		return cmp.Or(cmp.Compare(a.Begin/alike, b.Begin/alike), cmp.Compare(b.Elapsed, a.Elapsed))
 	})
-	// a span of zero length needs a place too
+	// Give a bar of zero duration a minimal length, so that it still occupies space.
 	end := func(s *run.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) }
 	var lanes [][]*run.Span
 next:

@@ -13,8 +13,8 @@ import (
 // Vertical dimensions in pixels.
 const (
 	barHeight  = 15
-	laneHeight = 19 // from the top of one bar to the top of the next
-	rowGap     = 8  // between hosts
+	laneHeight = 19 // laneHeight is the distance from the top of one bar to the top of the bar below.
+	rowGap     = 8  // rowGap is the vertical space between the rows of two hosts.
 )
 
 // nameLength is the maximum number of characters shown of a host name, and nameMargin is the space around it in pixels.
@@ -31,14 +31,14 @@ type chart struct {
 	Ticks     []tick
 	Marks     []mark
 	End       string
-	// EndNamed reports whether there is room for the End label.
+	// EndNamed is true if there is room for the label at the end of the time axis.
 	EndNamed bool
 	Rows     []row
 	Thin     *thin
 	Links    []link
 }
 
-// row holds the bars of one host, or of the run as a whole.
+// row holds the timeline bars of one host, or of the run as a whole.
 type row struct {
 	Y, NameY          int
 	Name, Class, Tell string
@@ -65,7 +65,8 @@ func draw(t *run.Timeline) chart {
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
 	full, rest := fold(t)
-	middle := map[*run.Span]int{} // vertical center of each critical bar, for the connecting line
+	// middle holds the vertical center of each bar on the critical path, for the line that connects those bars.
+	middle := map[*run.Span]int{}
 	y := rowGap
 	longest := len("the run")
 	add := func(r row, height int) {
@@ -86,7 +87,8 @@ func draw(t *run.Timeline) chart {
 	return c
 }
 
-// drawRow draws spans into a row, and returns it with its height. Idle periods are in the first lane.
+// drawRow adds bars to a row of the timeline chart, and returns the row and its height. Idle periods share the row's
+// top line with bars.
 func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, middle map[*run.Span]int) (row, int) {
 	r.NameY = r.Y + 11
 	lanes := pack(spans)
@@ -113,7 +115,7 @@ func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, mid
 	return r, max(1, len(lanes)) * laneHeight
 }
 
-// drawHost returns a host's row and its height.
+// drawHost returns a host's row in the timeline chart, and the row's height.
 func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (row, int) {
 	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: hostTooltip(h)}
 	if failed(h) > 0 {
@@ -135,7 +137,7 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, middle)
 }
 
-// links returns the line segments that connect the drawn spans of the critical path.
+// links returns the line segments that connect the bars of the critical path in the timeline chart.
 func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) []link {
 	var all []link
 	var last *run.Span
@@ -158,7 +160,7 @@ func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) 
 	return all
 }
 
-// locks returns a span for each period spent waiting for another run's lock.
+// locks returns a timeline entry for each period spent waiting for another run's lock.
 func locks(t *run.Timeline) []*run.Span {
 	var all []*run.Span
 	for _, w := range t.Locks {

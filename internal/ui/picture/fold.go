@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// maxFull is the maximum number of hosts that are drawn in full.
+// maxFull is the maximum number of hosts that get a detailed row in the timeline chart. Other hosts get a thin line.
 const maxFull = 24
 
 // fold splits the hosts into those drawn in full, sorted by name, and those drawn as a thin line. If there are too many
@@ -57,7 +57,7 @@ func sortDescending(hosts []*run.HostTimeline, of func(*run.HostTimeline) int64)
 	})
 }
 
-// ended returns the time at which a host's last span ended.
+// ended returns the time at which a host's last step or connection attempt ended.
 func ended(h *run.HostTimeline) time.Duration {
 	var last time.Duration
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {

@@ -38,7 +38,7 @@ func shorten(name string, most int) string {
 	return string(r[:most-tail-1]) + "…" + string(r[len(r)-tail:])
 }
 
-// cut returns the first line of text, truncated to most characters.
+// cut returns the first line of a text, truncated to the given number of characters.
 func cut(text string, most int) string {
 	first, _, more := strings.Cut(text, "\n")
 	r := []rune(first)

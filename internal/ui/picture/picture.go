@@ -48,17 +48,18 @@ func visible(r rune) rune {
 
 // Limits on the length of lists in the page.
 const (
-	maxFailures  = 20 // distinct failures
-	maxNames     = 8  // host or step names per line
-	maxResources = 12 // resources per step
-	maxSaid      = 6  // maximum waits shown per step, or messages per connection; the newest are kept
-	maxCompared  = 12 // steps in the comparison table
-	maxLongest   = 3  // critical steps named in the sentence at the top
-	maxParts     = 3  // resources per critical step
+	maxFailures  = 20 // maximum number of distinct failures listed
+	maxNames     = 8  // maximum number of host or step names on one line
+	maxResources = 12 // maximum number of resources listed for a step
+	// maxSaid limits how many waits, retries or progress messages a tooltip lists. The newest are kept.
+	maxSaid     = 6
+	maxCompared = 12 // maximum number of steps in the table that compares hosts
+	maxLongest  = 3  // maximum number of critical path steps named at the top of the page
+	maxParts    = 3  // maximum number of resources listed for a step on the critical path
 )
 
-// maxWhy is the number of characters of a wait's reason shown in the critical path table. The bar's tooltip has the
-// full text.
+// maxWhy is the maximum number of characters that the critical path table shows of the reason why a step waited. The
+// step's tooltip in the chart has the full text.
 const maxWhy = 120
 
 // The minimum durations at which a resource or a wait is listed below its step.
@@ -91,12 +92,12 @@ type failure struct{ Where, Error string }
 type critical struct {
 	Place                      int
 	At, Took, Host, What, Note string
-	// Share is the duration as a percentage of the longest step's.
+	// Share is the step's duration as a percentage of the longest step's duration.
 	Share string
 	Parts []slow
 }
 
-// slow is a resource or a wait, with its duration.
+// slow is a table row that shows how long a step spent on one resource or on waiting.
 type slow struct{ Took, Host, What string }
 
 // compared holds the durations of a step that ran on several hosts.
@@ -205,7 +206,7 @@ func failures(r run.Report) []failure {
 	return all
 }
 
-// name returns a span's step and host as a phrase.
+// name returns a step's name and host as a phrase, such as "etcd on m1".
 func name(s *run.Span) string {
 	if s.Host == "" {
 		return plan.DisplayName(s.Step)
@@ -239,7 +240,7 @@ func waited(s *run.Span) time.Duration {
 	return w
 }
 
-// parts returns a step's slowest resources and its longest wait.
+// parts returns the resources that took the most time in a step, and the step's longest wait.
 func parts(s *run.Span) []run.Spent {
 	var all []run.Spent
 	for _, r := range s.Resources {

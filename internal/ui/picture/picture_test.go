@@ -29,9 +29,9 @@ func at(seconds float64, v event.Event) event.Event {
 	return v
 }
 
-// eventful is a run that exercises everything a picture can show. It waits for another run; m1 and m2 complete their
-// steps over two rounds, m2 after a lost connection; m3 is unreachable; m4 fails; and m5 waits for a disruption slot
-// and is interrupted.
+// eventful holds the events of a run that exercises everything the HTML timeline can show. The run first waits for
+// another run's lock. Hosts m1 and m2 complete their steps over two plan-and-apply passes, m2 after a lost connection;
+// m3 is unreachable; m4 fails; and m5 waits for its turn to be disrupted and is interrupted.
 var eventful = []event.Event{
 	at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 	at(0.1, event.Event{Kind: event.HostConnecting, Host: "m1", Message: "connecting"}),
@@ -144,7 +144,7 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// shown replaces the characters that a page must not contain, as Write does.
+// shown replaces control characters and invalid UTF-8 in a text, as Write does for the HTML page.
 func shown(text string) string {
 	return strings.NewReplacer("\x1b", "\ufffd", "\x00", "\ufffd", "\u202e", "\ufffd", "\xff\xfe",
 		"\ufffd").Replace(text)
@@ -328,10 +328,11 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// TestLanes checks that bars do not overlap, and that the critical path is in the first lane.
+// TestLanes checks that timeline bars do not overlap, and that bars on the critical path are in the top line of their
+// row.
 func TestLanes(t *testing.T) {
 	var spans []*run.Span
-	for i := range 60 { // some overlap, and some have zero length
+	for i := range 60 { // Generate bars of which some overlap and some have zero length.
 		spans = append(spans, &run.Span{Spent: run.Spent{Begin: time.Duration(i*37%20) * time.Second,
 			Elapsed: time.Duration(i%4) * time.Second}})
 	}
@@ -449,7 +450,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestDamaged checks that incomplete or nonsensical journals are drawn as far as possible.
+// TestDamaged checks that incomplete or nonsensical event logs are drawn as far as possible.
 func TestDamaged(t *testing.T) {
 	backwards := slices.Clone(eventful)
 	slices.Reverse(backwards)

@@ -14,7 +14,7 @@ import (
 // connecting is the step name that a timeline gives to a connection attempt.
 const connecting = "connecting"
 
-// tooltip returns the multi-line description shown when the pointer is over a span.
+// tooltip returns the multi-line description shown when the pointer is over a bar in the timeline chart.
 func tooltip(s *run.Span) string {
 	var lines []string
 	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
@@ -108,7 +108,7 @@ func span(begin, elapsed time.Duration) string {
 	return fmt.Sprintf("%s, from %s to %s", ui.Seconds(elapsed), ui.Seconds(begin), ui.Seconds(begin+elapsed))
 }
 
-// maxReason is the number of characters of an error shown in the chart.
+// maxReason is the maximum number of characters of an error that the timeline chart shows.
 const maxReason = 50
 
 // reason returns an error message without its host name prefix.

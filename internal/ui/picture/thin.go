@@ -23,18 +23,18 @@ type thinRow struct {
 	Segments []segment
 }
 
-// Heights in pixels: of a line, of the step from one line to the next, and of the heading.
+// Heights in pixels for hosts drawn as thin lines: of one line, of the distance between lines, and of the heading.
 const (
 	thinHeight = 4
 	thinPitch  = 5
 	thinHead   = 28
 )
 
-// maxThin limits the number of lines, and so the file size: 2,000 lines take about a megabyte.
+// maxThin limits the number of hosts drawn as thin lines, and so the file size: 2,000 lines take about a megabyte.
 const maxThin = 2000
 
-// drawThin draws one line per host starting at y, and returns the y below them. It records the positions of critical
-// spans in middle.
+// drawThin draws one thin line per host from the given y coordinate down, and returns the y coordinate below the last
+// line. It also records the vertical positions of steps on the critical path.
 func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (*thin, int) {
 	t := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
 	var ends []time.Duration
@@ -64,7 +64,7 @@ func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[
 	return t, y + rowGap
 }
 
-// smallest is the smallest visible fraction of a line.
+// smallest is the shortest visible part of a host's line, as a fraction of the chart's width.
 const smallest = 0.001
 
 // segments returns the layers of a host's line, from bottom to top: waiting and connecting in a light color, work, the
@@ -102,7 +102,8 @@ func segments(h *run.HostTimeline, total time.Duration) []segment {
 	return all
 }
 
-// union merges periods into intervals, given as fractions of total. It closes gaps that are too small to see.
+// union merges overlapping time periods, and returns them as fractions of the total duration. It closes gaps that are
+// too small to see.
 func union(times []run.Pause, total time.Duration) [][2]float64 {
 	slices.SortStableFunc(times, func(a, b run.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
 	var all [][2]float64

@@ -12,7 +12,7 @@ import (
 
 // style is the appearance of a character.
 type style struct {
-	color       string // "" is the terminal's default color
+	color       string // color is empty for the terminal's default color.
 	bold, faint bool
 }
 
@@ -33,14 +33,14 @@ type screen struct {
 	nowrap        bool
 	style         style
 	frames        int // number of frames drawn so far
-	stopAt        int // number of frames after which to stop; 0 means never
+	stopAt        int // stopAt is the number of frames after which playback stops, or 0 to play all output.
 }
 
 // endFrame is the control sequence that ends a frame.
 const endFrame = "\x1b[?2026l"
 
 // play feeds output to an emulated terminal, and returns either the final screen with its scrollback or the screen at
-// the frame that s selects. It drops trailing empty lines.
+// the selected frame. It drops trailing empty lines.
 func play(written []byte, s Shown) [][]cell {
 	text := strings.ToValidUTF8(string(written), "\ufffd")
 	t := &screen{width: max(1, s.Width), height: max(1, s.Height)}
@@ -144,7 +144,7 @@ func (s *screen) escape(text string) int {
 		}
 		s.control(text[2:end], text[end])
 		return end + 1
-	case strings.HasPrefix(text, "\x1b]"): // a window title, ended by BEL or ST
+	case strings.HasPrefix(text, "\x1b]"): // Skip a sequence that sets the window title; it ends with BEL or ST.
 		title, end, found := strings.Cut(text[2:], "\a")
 		if before, _, escapes := strings.Cut(title, "\x1b"); escapes {
 			return 2 + len(before) // the terminator is processed as the next sequence

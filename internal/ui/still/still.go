@@ -1,7 +1,7 @@
 // Package still renders terminal output as an SVG screenshot that is readable on light and dark pages.
 package still
 
-// Shown selects what to draw of a terminal.
+// Shown holds the options for a terminal screenshot: its title, its size and the moment to capture.
 type Shown struct {
 	// Title is the command line shown above the output.
 	Title string

@@ -16,7 +16,7 @@ import (
 var update = flag.Bool("update", false, "regenerate the golden files")
 
 func TestPlay(t *testing.T) {
-	// Draw as apply does: permanent lines first, then frames over each other.
+	// Imitate the output of "kubewright apply": first lines for the scrollback, then frames that overwrite each other.
 	frame := func(rows string, up string) string {
 		return "\x1b[?2026h\x1b[?25l\r \x1b[J\r" + "\x1b[?7l" + rows + "\x1b[?7h" + up + "\r\x1b7\x1b[?25h\x1b[?2026l"
 	}
@@ -110,7 +110,7 @@ func TestDraw(t *testing.T) {
 	}
 }
 
-// Any input must be drawn, and must stay within the terminal's width.
+// Draw must produce a complete SVG for any input, and no row may exceed the terminal's width.
 func FuzzDraw(f *testing.F) {
 	f.Add(planned, 80, 24, 0.0)
 	f.Add("\x1b[9999999;99H\x1b[1A\x1b[2J\x1b[1Kab\x1b[48;2m\x1b]", 1, 1, 1.0)

@@ -17,8 +17,8 @@ const (
 	titleBar   = 34
 )
 
-// styles is the CSS for light and dark pages. The terminal has its own background, so it stays readable if the page
-// uses the other scheme.
+// styles is the CSS for light and dark pages. The screenshot has its own background, so it stays readable even if the
+// surrounding page uses a different color scheme.
 const styles = `text { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, "DejaVu Sans Mono", "Liberation Mono", monospace; fill: #1f2328; white-space: pre }
 .ground { fill: #f6f8fa; stroke: #d0d7de } .title { fill: #59636e } .bold { font-weight: 600 } .faint { fill: #59636e }
 .red { fill: #b3261e } .green { fill: #116329 } .yellow { fill: #7d4e00 } .blue { fill: #0550ae } .magenta { fill: #8250df } .cyan { fill: #0f6674 }
@@ -69,7 +69,7 @@ func drawLine(b *bytes.Buffer, line []cell, y int) {
 	}
 }
 
-// drawRun draws text from column from up to, but not including, column to.
+// drawRun draws a piece of text in one style, stretched over a half-open range of terminal columns.
 func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 	if bare := strings.TrimLeft(text, " "); bare != text {
 		from += len(text) - len(bare)
