@@ -1,5 +1,5 @@
 // Package component defines what all cluster components share: the input from which they build their steps, and the
-// goals through which steps wait for each other. It does not import any component.
+// goals (named states) through which steps wait for each other. It does not import any component.
 package component
 
 import (
@@ -26,22 +26,23 @@ type Context struct {
 	Hosts map[string]facts.Host
 	// Leaving lists the hosts that were removed from the cluster file, in the order in which they leave the cluster.
 	Leaving []facts.Leaver
-	// All lists all components. It is used by those that install packages, open ports and import images for the others.
+	// All lists all components. Components that install packages, open ports or import images use it to learn what the
+	// other components need.
 	All List
 	// Bundle holds the software to install on nodes.
 	Bundle *bundle.Bundle
-	// Ahead is the bundle of the control plane binaries during the stage of a minor upgrade in which they run ahead of
-	// the other components and emulate the version of Bundle. It is nil otherwise.
+	// Ahead is the newer software bundle during the stage of a minor upgrade in which the control plane already runs
+	// the new binaries but emulates the old version (that of the Bundle field). It is nil otherwise.
 	Ahead *bundle.Bundle
-	// Leaves is the bundle that the cluster is being upgraded from, during the stage of a minor upgrade that only a
-	// restore from backup can undo. It is nil otherwise.
+	// Leaves is the software bundle of the old version, during the stage of a minor upgrade that only a restore from
+	// backup can undo. It is nil otherwise.
 	Leaves *bundle.Bundle
 	// Begin returns the conditions for the first step on a host. It may be nil.
 	Begin func(host string) []plan.Condition
 	// Running reports whether any host has a record that the cluster was bootstrapped.
 	Running bool
-	// Executor is the control plane host that makes cluster-wide requests to the Kubernetes API, and API describes how
-	// it connects.
+	// Executor is the control plane host that makes cluster-wide requests to the Kubernetes API. The API field
+	// describes how that host connects.
 	Executor string
 	API      kubeapi.API
 	// Certificates holds the PEM certificates of each CA by name, with more than one during a rotation. A CA that is
@@ -49,9 +50,9 @@ type Context struct {
 	Certificates map[string]string
 	// Shared holds the digests of the files that control plane nodes share, by path.
 	Shared map[string]string
-	// Keys holds the rotation stage of each key, and Moves lists the transitions to make once all hosts have reached
-	// it. Urgent is true while a distrusted key is being retired; neither a few broken workers nor the rewriting of
-	// objects may then delay the rotation.
+	// Keys holds the rotation stage of each key. Moves lists the transitions to the next stage, which are made once all
+	// hosts have reached the current stage. Urgent is true while a distrusted key is being retired; neither a few
+	// broken workers nor the rewriting of API objects may then delay the rotation.
 	Keys   rotation.State
 	Moves  []rotation.Move
 	Urgent bool
@@ -65,7 +66,7 @@ type Context struct {
 // Restored describes a restore whose API servers are running again.
 type Restored struct {
 	ID string
-	// Changes made between Backup, the time of the backup, and At, the time of the restore, are lost.
+	// Backup is the time of the backup, and At is the time of the restore. Changes made between the two are lost.
 	Backup, At time.Time
 }
 
@@ -118,14 +119,14 @@ func HasAPIServer(f facts.Host) bool {
 	return exists
 }
 
-// ManagesPods reports whether a host's kubelet is restarted last, so that it first applies the changes to its static
-// Pods. That is the case on a control plane node whose kubelet and API server are healthy: after a restart, a kubelet
-// does not manage static Pods until an API server accepts it at the new address and with the new certificate, and a
-// newer kubelet must not start before its API server.
+// ManagesPods reports whether a host's running kubelet applies the changes to its static Pods before the kubelet itself
+// is restarted. That is the case on a control plane node whose kubelet and API server are healthy: after a restart, a
+// kubelet does not manage static Pods until an API server accepts it at the new address and with the new certificate,
+// and a newer kubelet must not start before its API server.
 //
-// A healthy kubelet that moves to a newer minor version comes last whatever the state of its static Pods, which may be
-// restarting after an interrupted upgrade. The same applies if its runtime is changed last, or its checkpoints are
-// deleted last.
+// A healthy kubelet that is upgraded to a newer minor version is restarted last even if its static Pods are unhealthy,
+// since they may be restarting after an interrupted upgrade. The same applies if the host's runtime change or the
+// deletion of its kubelet checkpoints comes after all other changes.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Kubelet && (c.olderKubelet(h) && len(k.Manifests) > 0 || c.ChangesRuntimeLast(h) ||

@@ -18,14 +18,15 @@ type Component struct {
 	Steps func(Context) ([]plan.Step, []plan.Finding)
 	// PreparesHosts marks a component whose steps need neither the cluster's keys nor a reachable control plane.
 	PreparesHosts bool
-	// Withholds returns the goals that a host would help to provide, and that must not hold without it while it is
-	// unreachable. Other goals hold once the reachable hosts provide them.
+	// Withholds returns the goals (states that steps wait for) that must not count as reached while the given host is
+	// unreachable. All other goals are reached as soon as the steps on the reachable hosts are done.
 	Withholds func(Context, v1alpha1.Host) []plan.Goal
 	// Ports returns the component's ports on a host, for firewall rules and "kubewright check". Context.Bundle may be
 	// nil.
 	Ports func(Context, v1alpha1.Host) []Port
-	// Packages returns the distribution packages that the component needs on a host, by their Debian names, if the
-	// bundle has no host images. With host images they are never installed, but remain on hosts that already have them.
+	// Packages returns the Debian names of the distribution packages that the component needs on a host. They are
+	// installed only with older bundles, which do not ship these binaries as images. With newer bundles, hosts that
+	// already have the packages keep them.
 	Packages func(Context, v1alpha1.Host) []string
 	// Replaces maps each of the component's packages to conflicting packages that may have to be removed.
 	Replaces map[string][]string
@@ -36,7 +37,7 @@ type Component struct {
 	// since they were created.
 	Links, Tables, Chains []string
 
-	// The remaining fields serve "kubewright status", which has no bundle.
+	// The remaining fields are used by "kubewright status", which runs without a software bundle.
 
 	// Probes returns the component's health checks for a host, most basic first. The first failure is reported as a
 	// finding.
@@ -67,7 +68,7 @@ func (c Context) Ports(h v1alpha1.Host) []Port {
 	return ports
 }
 
-// Withheld returns the goals that an unreachable host withholds.
+// Withheld returns the goals (states that steps wait for) that cannot be reached while the given host is unreachable.
 func (c Context) Withheld(h v1alpha1.Host) []plan.Goal {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
 }
@@ -82,7 +83,8 @@ func (c Context) Images(h v1alpha1.Host) []string {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Images })
 }
 
-// On returns a value for Component.Images or Component.Packages that declares names on the hosts that match.
+// On returns a function, for Component.Images or Component.Packages, that yields the given image or package names for
+// hosts that match the predicate.
 func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(Context, v1alpha1.Host) []string {
 	return func(c Context, h v1alpha1.Host) []string {
 		if !hosts(c.Cluster, h) {
@@ -92,8 +94,8 @@ func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(
 	}
 }
 
-// OnNodes is like On for all nodes. A Pod that can run on any node needs its image on every node, or it would depend on
-// a registry when a host fails.
+// OnNodes returns a function that yields the given image or package names for every node. A Pod that can run on any
+// node needs its image on every node, or it would depend on a registry when a host fails.
 func OnNodes(names ...string) func(Context, v1alpha1.Host) []string {
 	return On((*cluster.Cluster).IsNode, names...)
 }

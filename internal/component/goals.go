@@ -5,102 +5,153 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// This file defines all goals. The comment on each names the component that provides it.
+// This file defines all goals: named states that steps can wait for. A component provides a goal if its steps bring
+// that state about.
 
-// onHost returns a constructor for a per-host goal.
+// onHost returns a function that creates the named goal (a state that steps can wait for) for a given host.
 func onHost(name string) func(host string) plan.Goal {
 	return func(host string) plan.Goal { return plan.Goal{Name: name, Host: host} }
 }
 
-// Per-host goals.
+// These functions return goals (states that steps can wait for) that concern a single host.
 var (
-	Prepared      = onHost("host preparation")        // hostprep
-	Binaries      = onHost("Kubernetes binaries")     // kubelet
-	Images        = onHost("images")                  // runtime
-	CAs           = onHost("CA certificates")         // authority
-	APIPath       = onHost("path to the API")         // loadbalancer, on nodes that have not joined
-	APIPort       = onHost("free port of the API")    // loadbalancer, on VRRP hosts
-	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it already runs the static Pods
-	Drained       = onHost("drained node")            // node, if Context.Drains is true
-	Kubelet       = onHost("kubelet")                 // kubelet
-	PodsRestarted = onHost("restarted static Pods")   // kubelet, in a minor upgrade; runtime, in a runtime change
-	APIServer     = onHost("API server")              // controlplane
-	APIServerGone = onHost("API server stopped")      // leave
-
-	RuntimeChanged  = onHost("new container runtime")    // runtime, in a runtime change
-	DNSCacheAddress = onHost("address of the DNS cache") // nodelocaldns, until the kubelet gives it to Pods
+	// Prepared means that the host's operating system is prepared. The hostprep component provides this goal, along
+	// with other early steps.
+	Prepared = onHost("host preparation")
+	// Binaries means that the Kubernetes binaries are installed on the host. The kubelet component provides this goal.
+	Binaries = onHost("Kubernetes binaries")
+	// Images means that the host's container runtime has the images that the host needs. The runtime component provides
+	// this goal.
+	Images = onHost("images")
+	// CAs means that the host has the CA certificates. The authority component provides this goal.
+	CAs = onHost("CA certificates")
+	// APIPath means that the host can reach the API through a load balancer. The loadbalancer component provides this
+	// goal, mainly on nodes that have not joined yet.
+	APIPath = onHost("path to the API")
+	// APIPort means that no load balancer occupies the API server's port on the host. The loadbalancer component
+	// provides this goal on VRRP hosts.
+	APIPort = onHost("free port of the API")
+	// StaticPods means that the host's kubelet is ready to run static Pods. The kubelet component provides this goal,
+	// unless the running kubelet already manages those Pods.
+	StaticPods = onHost("kubelet for static Pods")
+	// Drained means that the host's node is drained. The node component provides this goal if Context.Drains is true.
+	Drained = onHost("drained node")
+	// Kubelet means that the host's kubelet is configured and healthy. The kubelet component provides this goal.
+	Kubelet = onHost("kubelet")
+	// PodsRestarted means that the host's static Pods are running again after a restart. The kubelet component provides
+	// this goal in a minor upgrade, and the runtime component in a change of container runtime.
+	PodsRestarted = onHost("restarted static Pods")
+	// APIServer means that the host's API server is up to date and healthy. The controlplane component provides this
+	// goal.
+	APIServer = onHost("API server")
+	// APIServerGone means that the API server has stopped on a host that leaves the control plane. The leave component
+	// provides this goal.
+	APIServerGone = onHost("API server stopped")
+	// RuntimeChanged means that the host has switched to another container runtime. The runtime component provides this
+	// goal.
+	RuntimeChanged = onHost("new container runtime")
+	// DNSCacheAddress means that the host has the IP address of the node-local DNS cache. The nodelocaldns component
+	// provides this goal, unless the kubelet already gives that address to Pods.
+	DNSCacheAddress = onHost("address of the DNS cache")
 )
 
-// Cluster-wide goals.
+// These goals (states that steps can wait for) concern the whole cluster.
 var (
-	KeysPlaced = plan.Goal{Name: "CA keys on all control planes"}          // authority
-	KeysKept   = plan.Goal{Name: "CA keys on a control plane", AtLeast: 1} // authority
-	// KeysRecorded is provided by the authority component, except in a round that advances a key rotation to its next
-	// stage.
+	// KeysPlaced means that all control plane hosts have the CA keys. The authority component provides this goal.
+	KeysPlaced = plan.Goal{Name: "CA keys on all control planes"}
+	// KeysKept means that at least one control plane host has the CA keys. The authority component provides this goal.
+	KeysKept = plan.Goal{Name: "CA keys on a control plane", AtLeast: 1}
+	// KeysRecorded means that all control plane hosts have stored the current key rotation state. The authority
+	// component provides this goal, except in a round that advances a key rotation to its next stage.
 	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
-	// every component that reads keys (see Context.KeysInUse)
-	KeysInUse     = plan.Goal{Name: "keys of this stage in use"}
+	// KeysInUse means that the keys of the current key rotation stage are in use. Every component that reads keys
+	// provides this goal (see Context.KeysInUse).
+	KeysInUse = plan.Goal{Name: "keys of this stage in use"}
+	// KeysOnWorkers means that most workers use the keys of the current key rotation stage. During an urgent rotation,
+	// workers provide this goal instead of KeysInUse.
 	KeysOnWorkers = plan.Goal{Name: "keys of this stage on workers", Mostly: true}
-	// etcd, while the main cluster has a NOSPACE alarm
+	// Writable means that etcd accepts writes. The etcd component provides this goal while the main etcd cluster has a
+	// NOSPACE alarm.
 	Writable = plan.Goal{Name: "etcd takes writes"}
-	// backups, before an upgrade that only a restore can undo
-	Saved    = plan.Goal{Name: "a tested backup"}
-	VIPHeld  = plan.Goal{Name: "a holder of the virtual IP", AtLeast: 1} // loadbalancer, on VRRP hosts
-	Balanced = plan.Goal{Name: "load balancers know the control planes"} // loadbalancer
-	APIReady = plan.Goal{Name: "an API server", AtLeast: 1}              // controlplane
-	// controlplane, on hosts that had no API server
+	// Saved means that a tested backup exists. The backups component provides this goal before an upgrade that only a
+	// restore can undo.
+	Saved = plan.Goal{Name: "a tested backup"}
+	// VIPHeld means that a host holds the virtual IP. The loadbalancer component provides this goal on VRRP hosts.
+	VIPHeld = plan.Goal{Name: "a holder of the virtual IP", AtLeast: 1}
+	// Balanced means that the load balancers have the current list of control plane hosts. The loadbalancer component
+	// provides this goal.
+	Balanced = plan.Goal{Name: "load balancers know the control planes"}
+	// APIReady means that at least one API server is healthy. The controlplane component provides this goal.
+	APIReady = plan.Goal{Name: "an API server", AtLeast: 1}
+	// NewAPIServers means that all newly added API servers are healthy. The controlplane component provides this goal
+	// on hosts that had no API server.
 	NewAPIServers = plan.Goal{Name: "new API servers"}
-	Upgraded      = plan.Goal{Name: "API servers of the new version"} // controlplane, in an upgrade
-	// withheld by unreachable control planes; a kubelet of a newer minor version needs it
+	// Upgraded means that all existing API servers run the new version. The controlplane component provides this goal
+	// during an upgrade.
+	Upgraded = plan.Goal{Name: "API servers of the new version"}
+	// APIVersionsKnown means that the versions of all API servers are known, which is not the case while a control
+	// plane host is unreachable. A kubelet's upgrade to a newer minor version waits for this goal.
 	APIVersionsKnown = plan.Goal{Name: "versions of all API servers are known"}
-	// runtime, on hosts that are already nodes; rollouts tolerate the same share of failures
+	// NodeImages means that most nodes have their container images; workload rollouts tolerate the same share of failed
+	// nodes. The runtime component provides this goal on nodes that have joined, and on all nodes of a new cluster with
+	// standalone control planes.
 	NodeImages = plan.Goal{Name: "images on the nodes", Mostly: true}
-	// controlplane, if API servers use etcd members on other hosts
+	// Repointed means that the API servers use the new list of etcd members. The controlplane component provides this
+	// goal for API servers that use etcd members on other hosts.
 	Repointed = plan.Goal{Name: "API servers use the new etcd members"}
-	// controlplane, on hosts that already had an API server
+	// RepointedEvents means that the API servers use the new member list of the etcd cluster that stores events. The
+	// controlplane component provides this goal on hosts that already had an API server.
 	RepointedEvents = plan.Goal{Name: "API servers use the new etcd members for events"}
-	Access          = plan.Goal{Name: "roles of the cluster"} // clusterobjects
-	CanJoin         = plan.Goal{Name: "kubelets can join"}    // clusterobjects
-	// node, for control plane hosts that are about to register as nodes
+	// Access means that the cluster's RBAC roles and bindings exist. The clusterobjects component provides this goal.
+	Access = plan.Goal{Name: "roles of the cluster"}
+	// CanJoin means that the API objects that kubelets need to join the cluster exist. The clusterobjects component
+	// provides this goal.
+	CanJoin = plan.Goal{Name: "kubelets can join"}
+	// PlanesAreNodes means that the control plane hosts have Node objects. The node component provides this goal for
+	// control plane hosts that are about to register as nodes.
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
-	// runtime, on nodes where an earlier apply left a runtime change unfinished
+	// RuntimesProven means that Pods run under the new container runtime. The runtime component provides this goal on
+	// nodes where an earlier apply left a runtime change unfinished.
 	RuntimesProven = plan.Goal{Name: "Pods under new container runtimes"}
-	// kubelet, on hosts whose checkpoint is deleted without a drain, or whose kubelet did not start after such a
-	// deletion
+	// CheckpointsProven means that kubelets have started after their CPU or memory manager checkpoints were deleted.
+	// The kubelet component provides this goal on hosts whose checkpoint is deleted without a drain, or whose kubelet
+	// did not start after such a deletion.
 	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
-	// kubeproxy, network and dns: the components that must keep up when Pods move
+	// Networked means that kube-proxy, the Pod network and cluster DNS are rolled out, so that Pods can move between
+	// nodes. The kubeproxy, network and dns components provide this goal.
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
 
-// Quorum returns the goal that a majority of an etcd cluster is healthy. Every member provides it.
+// Quorum returns the goal that is reached when a majority of an etcd cluster's members are healthy. The step that runs
+// each member contributes to this goal.
 func Quorum(e cluster.EtcdCluster) plan.Goal {
 	return plan.Goal{Name: "quorum of " + e.Name, AtLeast: len(e.Hosts)/2 + 1}
 }
 
-// AnyMember returns the goal that at least one member of an etcd cluster answers. Every member provides it.
+// AnyMember returns the goal that is reached when at least one member of an etcd cluster answers.
 func AnyMember(e cluster.EtcdCluster) plan.Goal {
 	return plan.Goal{Name: "a member of " + e.Name, AtLeast: 1}
 }
 
-// Member returns the goal that a host's etcd member is healthy. For an external etcd, it means that the host has the
-// client credentials.
+// Member returns the goal that is reached when a host's etcd member is healthy or, with an external etcd, when the host
+// has the client credentials.
 func Member(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member", Host: host}
 }
 
-// MemberListed returns the goal that a host's member is in etcd's member list with the desired peer URL. Only members
-// that are added or get a new peer URL provide it.
+// MemberListed returns the goal that is reached when a host's etcd member is in the member list with the desired peer
+// URL. Only steps that add a member or change its peer URL provide this goal.
 func MemberListed(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: "etcd lists the " + e.Name + " member", Host: host}
 }
 
-// MemberVotes returns the goal that a host's member is a voter. Only new members that have not been promoted yet
-// provide it.
+// MemberVotes returns the goal that is reached when a host's etcd member is a voting member. Only steps that promote a
+// new learner provide this goal.
 func MemberVotes(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member votes", Host: host}
 }
 
-// MemberRemoved returns the goal that a host's member has been removed from its etcd cluster.
+// MemberRemoved returns the goal that is reached when a host's etcd member has been removed from its etcd cluster.
 func MemberRemoved(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member removed", Host: host}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Request completes a certificate request with the key algorithm and validity from the cluster file, and with the CA
-// that signs at the current rotation stage.
+// that signs at the current stage of a CA rotation.
 func (c Context) Request(r pki.Request) pki.Request {
 	k := c.Keys.OfCA(r.CA)
 	r.Algorithm, r.Validity = pki.Algorithm(c.Cluster.Certificates.Algorithm), c.Cluster.CertificateValidity()
@@ -23,8 +23,8 @@ func (c Context) Request(r pki.Request) pki.Request {
 	return r
 }
 
-// KeysInUse returns the goal that a host's steps provide when they switch its components to the keys of the current
-// rotation stage.
+// KeysInUse returns the goal to which a host's steps contribute when they switch the host's components to the keys of
+// the current key rotation stage.
 func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
 	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
 		return KeysOnWorkers
@@ -32,8 +32,8 @@ func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
 	return KeysInUse
 }
 
-// MarkKeys annotates a Pod with the marks of the keys that it reads only at startup (see rotation.State), so that it is
-// replaced when they change.
+// MarkKeys annotates a Pod with markers for the keys that it reads only at startup (see rotation.State). A key rotation
+// changes the markers, which restarts the Pod.
 func MarkKeys(pod *corev1.Pod, marks ...string) {
 	if marks = slices.DeleteFunc(marks, func(m string) bool { return m == "" }); len(marks) > 0 {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, facts.KeysAnnotation, strings.Join(marks, ", "))

@@ -42,7 +42,8 @@ func OptionsOf(c *cluster.Cluster, program string) Options {
 	return all[slices.IndexFunc(all, func(o Options) bool { return o.Program == program })]
 }
 
-// Mounts returns the program's standard mounts in has, followed by those that its options need.
+// Mounts returns the given standard mounts of the program's static Pod, followed by the mounts that its extra flags and
+// extraMounts need.
 func (o Options) Mounts(c *cluster.Cluster, h v1alpha1.Host, has ...staticpod.Mount) []staticpod.Mount {
 	var more []staticpod.Mount
 	for _, d := range o.directories {
@@ -55,9 +56,9 @@ func (o Options) Mounts(c *cluster.Cluster, h v1alpha1.Host, has ...staticpod.Mo
 	return staticpod.With(has, more...)
 }
 
-// Digests returns the digests of the user-supplied files that the program reads. They go into its manifest, so that it
-// restarts when a file changes. This includes programs that reload files, because they silently ignore an invalid file
-// and then fail at some later start.
+// Digests returns the digests of the user-supplied files that the program reads. The digests go into its static Pod
+// manifest, so that the Pod restarts when a file changes. Programs that reload files are restarted too, because they
+// silently ignore an invalid file and then fail at some later start.
 func (o Options) Digests(c *cluster.Cluster, h v1alpha1.Host) []string {
 	var list []string
 	_, users := o.reads(c, h)
@@ -132,8 +133,8 @@ var ownFiles = regexp.MustCompile(`^/etc/kubernetes/(authentication\.yaml|pki/(c
 	`apiserver(-kubelet-client|-etcd-client)?|etcd/(ca|server|peer|healthcheck-client))\.(crt|key|pub))$`)
 
 // Required returns a check for each file that the program's flags refer to but the cluster file does not supply, and
-// that must therefore exist on the host. The checks come first in the Pod's step, so that it changes nothing if a file
-// is missing.
+// that must therefore exist on the host. The checks come first in the static Pod's step, so that the step changes
+// nothing if a file is missing.
 func (o Options) Required(c *cluster.Cluster, h v1alpha1.Host, pod string) []resource.Resource {
 	var list []resource.Resource
 	seen := map[string]bool{}

@@ -15,8 +15,8 @@ func APIServerReady(c *cluster.Cluster, h v1alpha1.Host) resource.Probe {
 		CA: credential.PKIDir + "/ca.crt"}
 }
 
-// APIServerOutage describes a stop of the API server on a host. If the cluster file has other API servers, one of them
-// must be ready.
+// APIServerOutage describes a stop of the API server on a host. If the cluster has other API servers, the stop is
+// allowed only while one of them is ready.
 func APIServerOutage(c *cluster.Cluster, host string) plan.Outage {
 	o := plan.Outage{Service: "kube-apiserver", Instance: plan.Instance{Name: host}}
 	for _, h := range c.With(v1alpha1.ControlPlane) {

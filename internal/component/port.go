@@ -8,15 +8,15 @@ type Port struct {
 	Protocol string // "tcp", "udp", "vrrp"
 	Number   int    // 0 if the protocol has no ports
 	Last     int    // last port of a range; 0 for a single port
-	// Process is the kernel's name (at most 15 characters) of the process that listens on the port, or Kernel.
-	// "kubewright check" fails if another process does, and skips ports without a Process.
+	// Process is the kernel's name (at most 15 characters) of the process that listens on the port, or the constant
+	// Kernel. "kubewright check" fails if another process listens there, and skips ports for which this field is empty.
 	Process string
-	// Open opens the port in the firewall for all sources. A list of allowed hosts would have to change on every host
-	// whenever one is added.
+	// Open, if true, opens the port in the firewall for all sources. A list of allowed hosts would have to change on
+	// every host whenever a host is added.
 	Open bool
 }
 
-// Kernel is the Process of a port that the kernel itself listens on.
+// Kernel is the value of Port.Process for a port that the kernel itself listens on.
 const Kernel = "the kernel"
 
 // TCP returns a TCP port that is open in the firewall.

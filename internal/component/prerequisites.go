@@ -7,7 +7,7 @@ import (
 )
 
 // Prerequisites returns what the user must install before nodes can run ordinary Pods: a network plugin or a cloud
-// controller. A rollout reports them unless its Pods tolerate the taints of new nodes.
+// controller. A workload's rollout check reports these prerequisites, unless its Pods tolerate the taints of new nodes.
 func Prerequisites(c *cluster.Cluster) kubeapi.Prerequisites {
 	return kubeapi.Prerequisites{Plugin: c.Network.Plugin == v1alpha1.NoPlugin, CloudController: c.CloudProvider != ""}
 }

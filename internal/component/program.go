@@ -6,7 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Members returns the binaries that a program in a pulled bundle runs. They are installed before the program.
+// Members returns the binaries that the named program runs if it is a wrapper script, as some programs are in bundles
+// pulled from upstream releases. These binaries are installed before the program.
 func Members(b *bundle.Bundle, name string) []resource.Resource {
 	var list []resource.Resource
 	for _, member := range b.Members(name) {

@@ -31,12 +31,12 @@ func (c Context) steady(h v1alpha1.Host) bool {
 		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
 }
 
-// RuntimeUnproven reports whether a node has switched to the new runtime but still has the old one, because an apply
-// stopped halfway.
+// RuntimeUnproven reports whether a node has switched to a new container runtime but still has the old runtime
+// installed, because an apply stopped halfway.
 func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
 	f, name := c.Hosts[h.Name], c.Runtime(h).Name
 	former := func(r facts.ContainerRuntime) bool {
-		if r.Name == v1alpha1.Containerd && f.Docker.External { // the external Docker needs containerd
+		if r.Name == v1alpha1.Containerd && f.Docker.External { // a user-installed Docker needs containerd
 			return false
 		}
 		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)

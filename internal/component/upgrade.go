@@ -43,7 +43,7 @@ func (c Context) ReplacesAPIServer(f facts.Host) bool {
 		f.Kubernetes.Settings[facts.Emulated] != c.Emulated())
 }
 
-// Upgrades reports whether ReplacesAPIServer is true for any control plane node of a running cluster.
+// Upgrades reports whether any API server of a running cluster runs or emulates a version other than the desired one.
 func (c Context) Upgrades() bool {
 	return c.Running && slices.ContainsFunc(c.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
 		return c.ReplacesAPIServer(c.Hosts[h.Name])
@@ -55,10 +55,11 @@ func (c Context) Outdated(h v1alpha1.Host) bool {
 	return c.olderKubelet(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 }
 
-// Drains reports whether a host's node is drained for a minor upgrade, a runtime change or stale checkpoints. It is not
-// drained if its Pods could not move to another node, or if its static Pods have to wait for the kubelet.
+// Drains reports whether a host's node is drained for a minor upgrade, a runtime change or stale kubelet checkpoints.
+// The node is not drained if its Pods could not move to another node, or if its static Pods cannot be updated until the
+// kubelet has restarted.
 func (c Context) Drains(h v1alpha1.Host) bool {
-	takes := func(other v1alpha1.Host) bool { // Pods on h tolerate the taints of other
+	takes := func(other v1alpha1.Host) bool { // whether Pods on h tolerate the other node's taints
 		return other.Name != h.Name && !slices.ContainsFunc(cluster.TaintsOf(other), func(t v1alpha1.Taint) bool {
 			return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
 		})
@@ -93,8 +94,8 @@ func (c Context) RestartsPods(h v1alpha1.Host) bool {
 }
 
 // Settled returns the goals that a host waits for before it is drained or its static Pods restart. They ensure that no
-// API server or etcd member in another group is still to be restarted, because groups do not know about each other's
-// disruptions.
+// API server or etcd member in another disruption group is still to be restarted, because each group limits only the
+// disruptions of its own hosts.
 func (c Context) Settled(h v1alpha1.Host) []plan.Goal {
 	list, carriers := []plan.Goal{Upgraded, RuntimesProven, Writable}, c.Cluster.With(v1alpha1.ControlPlane)
 	for _, e := range c.Cluster.EtcdClusters() {

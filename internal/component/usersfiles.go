@@ -26,8 +26,8 @@ func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
 }
 
 // DropIns returns the user-supplied files that a container runtime or kubelet unit reads at startup. They are written
-// in that unit's step, so that the restart follows the group's limits and a file that breaks the unit does not reach
-// all hosts.
+// in that unit's step, so that the restart obeys the limit on disrupted hosts and a file that breaks the unit does not
+// reach all hosts.
 func DropIns(c *cluster.Cluster, h v1alpha1.Host, unit string) []files.File {
 	var list []files.File
 	for _, f := range c.Files {

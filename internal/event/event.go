@@ -11,24 +11,24 @@ type Kind string
 const (
 	RunStarted     Kind = "run-started"
 	RoundStarted   Kind = "round-started"   // a plan's steps start; Total is their number
-	HostConnecting Kind = "host-connecting" // Message describes the progress
+	HostConnecting Kind = "host-connecting" // Message describes the progress of connecting to a host
 	HostConnected  Kind = "host-connected"  // the host is connected
 	HostFailed     Kind = "host-failed"     // the host cannot be used; other hosts continue
 	HostLost       Kind = "host-lost"       // the connection was lost and is being reopened
 	// HostWaiting reports a host that has been idle for a while. Step is its next step, and Message names what that
 	// step waits for.
 	HostWaiting      Kind = "host-waiting"
-	LockWaiting      Kind = "lock-waiting"      // Message names the holder of the lock
+	LockWaiting      Kind = "lock-waiting"      // Message names the run that holds the lock
 	LockTaken        Kind = "lock-taken"        // the run holds its locks
 	StepWaiting      Kind = "step-waiting"      // Message explains what the step waits for
-	StepStarted      Kind = "step-started"      // After is the prerequisite that finished last
+	StepStarted      Kind = "step-started"      // After names the prerequisite step that finished last
 	ResourceStarted  Kind = "resource-started"  // work on a resource starts
-	ResourceProgress Kind = "resource-progress" // Message describes the progress
+	ResourceProgress Kind = "resource-progress" // Message describes the progress on a resource
 	ResourceDone     Kind = "resource-done"     // a resource was changed
 	StepDone         Kind = "step-done"         // a step succeeded
-	StepFailed       Kind = "step-failed"       // Error is the cause
-	StepRetried      Kind = "step-retried"      // a transient failure; Message is the cause
-	StepSkipped      Kind = "step-skipped"      // a prerequisite failed; Message names it
+	StepFailed       Kind = "step-failed"       // a step failed; Error is the cause
+	StepRetried      Kind = "step-retried"      // a step is retried; Message is the cause
+	StepSkipped      Kind = "step-skipped"      // a step did not run; Message explains why
 	Note             Kind = "note"              // a notice for the user
 	RunInterrupted   Kind = "run-interrupted"   // running steps finish, and no new ones start
 	RunDeclined      Kind = "run-declined"      // the user declined the plan; nothing was changed
@@ -43,7 +43,7 @@ type Event struct {
 	Step string    `json:"step,omitempty"`
 	// Resource identifies a resource of the step, for example "file /etc/hosts".
 	Resource string `json:"resource,omitempty"`
-	// After names the prerequisite that finished last, as "host step".
+	// After names the prerequisite step that finished last, as a host name and a step name separated by a space.
 	After   string `json:"after,omitempty"`
 	Message string `json:"message,omitempty"`
 	Error   string `json:"error,omitempty"`

@@ -15,7 +15,7 @@ const (
 	maxMachines  = 100
 )
 
-// subnet is one /24, identified by its index in the range.
+// subnet is the /24 of one set of machines, identified by its index within 198.18.0.0/15.
 type subnet int
 
 func (n subnet) prefix() netip.Prefix { return netip.PrefixFrom(n.at(0), 24) }

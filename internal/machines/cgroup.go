@@ -78,7 +78,7 @@ func (g cgroup) create() error {
 			if !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
-			err = h.create(g.path) // another set removed a shared parent at the same time
+			err = h.create(g.path) // another set of machines just removed a shared parent cgroup
 		}
 		if err != nil {
 			return fmt.Errorf("creating cgroup %s: %w", filepath.Join(h.mount, g.path), err)
@@ -133,7 +133,7 @@ func (h hierarchy) delegate(dir string) error {
 // limit sets the cgroup's CPU and memory limits. The cgroup cannot exceed the memory limit by using the container
 // host's swap. cpus is a number of CPUs and memory is in bytes; zero means no limit.
 func (g cgroup) limit(cpus float64, memory int64) error {
-	const period = 100_000 // µs; the kernel's default for both versions
+	const period = 100_000 // CPU quota period in µs; the default in cgroup v1 and v2
 	quota, quota2, bytes, bytes2, swap2 := "-1", "max", "-1", "max", "max"
 	if cpus > 0 {
 		quota = strconv.Itoa(int(cpus * period))
@@ -209,14 +209,14 @@ func (g cgroup) pids() ([]int, error) {
 	var all []int
 	err := filepath.WalkDir(g.v2(), func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
-			return nil // removed during the walk
+			return nil // the cgroup was removed during the walk
 		}
 		if err != nil || !d.IsDir() {
 			return err
 		}
 		procs, err := os.ReadFile(filepath.Join(path, "cgroup.procs"))
 		if err != nil {
-			return nil // removed, or a threaded cgroup, whose processes are listed by its parent
+			return nil // the cgroup was removed, or is threaded and its parent lists its processes
 		}
 		for _, p := range strings.Fields(string(procs)) {
 			pid, err := strconv.Atoi(p)
@@ -283,7 +283,7 @@ func (g cgroup) remove(ctx context.Context) error {
 				if p == g.path {
 					return fmt.Errorf("removing cgroup %s: %w", filepath.Join(h.mount, p), err)
 				}
-				break // other machines still use this parent
+				break // other machines still use this parent cgroup
 			}
 		}
 	}
@@ -309,7 +309,7 @@ func (g cgroup) removeBelow(ctx context.Context) error {
 				return Fatal(err)
 			}
 			for _, d := range slices.Backward(dirs) {
-				// This fails with EBUSY for a moment after the last process exits.
+				// Removing a cgroup fails with EBUSY for a moment after its last process exits.
 				if err := unix.Rmdir(d); err != nil && !errors.Is(err, unix.ENOENT) {
 					return fmt.Errorf("%s: %w", d, err)
 				}

@@ -43,7 +43,8 @@ func (s *Set) newDisk(ctx context.Context, m machine) error {
 	return os.Rename(unfinished, path)
 }
 
-// Mount points in the supervisor's mount namespace. They are not visible outside it.
+// Mount points of a machine's disk and root. They exist only in the mount namespace of the process that runs the
+// machine.
 const (
 	diskMount = "/run/machine/disk"
 	rootMount = "/run/machine/root"
@@ -130,7 +131,7 @@ func attachLoop(file string) (device *os.File, err error) {
 		if err == nil {
 			return device, nil
 		}
-		_ = device.Close()               // nothing was written
+		_ = device.Close()               // nothing was written, so a close error is harmless
 		if !errors.Is(err, unix.EBUSY) { // EBUSY: another process took the device
 			return nil, fmt.Errorf("%s: %w", device.Name(), err)
 		}

@@ -36,7 +36,7 @@ func attachGuard(dir string) error {
 		}
 		err = link.RawAttachProgram(link.RawAttachProgramOptions{
 			Target: int(group.Fd()), Program: program, Attach: guard.attach,
-			Flags: unix.BPF_F_ALLOW_MULTI, // container runtimes in the machine attach their own to child cgroups
+			Flags: unix.BPF_F_ALLOW_MULTI, // container runtimes attach their own BPF programs to child cgroups
 		})
 		program.Close()
 		if err != nil {

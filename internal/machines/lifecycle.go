@@ -18,8 +18,8 @@ import (
 // UpOptions describes the machines that Up creates.
 type UpOptions struct {
 	Count      int    // number of machines, 1 to 100, named NamePrefix1, NamePrefix2, …
-	NamePrefix string // lower-case letters, digits and hyphens
-	Hardware          // applies to new machines
+	NamePrefix string // start of the machine names: lower-case letters, digits and hyphens
+	Hardware          // resource limits of new machines
 	Debian     int    // Debian version of new machines; 0 means DefaultDebian
 	// SetCPUs and SetMemory apply the CPU and memory limits to existing machines too.
 	SetCPUs, SetMemory bool
@@ -120,7 +120,7 @@ func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, 
 				fmt.Errorf("set %s has no free address for machine %s; remove some machines or use another set (--set)",
 					s.config.Name, name)
 		}
-		// Discard anything that a killed run left under this name.
+		// Discard any files that a killed run left under this machine name.
 		if err := errors.Join(os.RemoveAll(s.machineDir(name)), os.MkdirAll(s.machineDir(name), 0o700)); err != nil {
 			return nil, err
 		}
@@ -198,7 +198,8 @@ func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 	if err := g.sub(supervisor).create(); err != nil {
 		return err
 	}
-	// Set the limits above the machine's own cgroup, because with v1, root in the machine can write to that one.
+	// Set the limits on the parent of the machine's own cgroup, because with cgroup v1, root in the machine can change
+	// the limits of its own cgroup.
 	if err := g.limit(m.CPUs, m.Memory); err != nil {
 		return err
 	}
@@ -247,7 +248,7 @@ func (s *Set) consoleTail(name string) string {
 // withMachines locks the set and calls do with the named machines, or with all machines if names is empty.
 func (s *Set) withMachines(ctx context.Context, names []string, do func(state, []machine) error) error {
 	if _, err := s.load(); err != nil {
-		return err // checked first, because locking creates the set's directory
+		return err // check that the set exists first, because locking creates its directory
 	}
 	release, err := s.lock(ctx)
 	if err != nil {
@@ -275,7 +276,7 @@ func (s *Set) Start(ctx context.Context, names ...string) error {
 }
 
 // Stop shuts down the named machines gracefully, or all if none are named. A machine that is still running after the
-// patience period is powered off.
+// given timeout is powered off.
 func (s *Set) Stop(ctx context.Context, patience time.Duration, names ...string) error {
 	return s.withMachines(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
 }
@@ -357,9 +358,9 @@ func (s *Set) Restart(ctx context.Context, patience time.Duration, names ...stri
 	})
 }
 
-// Reset reinstalls the named machines, or all if none are named. It powers them off, discards their disks, network cuts
-// and bandwidth limits, and starts them again. They keep their names, addresses, hardware and SSH host keys, and get a
-// new machine ID.
+// Reset reinstalls the named machines, or all if none are named. It powers them off, discards their disks, network
+// partitions and bandwidth limits, and starts them again. They keep their names, addresses, hardware and SSH host keys,
+// and get a new machine ID.
 func (s *Set) Reset(ctx context.Context, names ...string) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
@@ -460,8 +461,8 @@ func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	})
 }
 
-// Heal reverses Cut. It removes all cuts of a machine or, if others are given, only the cuts between the machine and
-// those.
+// Heal removes the simulated network partitions of a machine: all of them or, if other machines are given, only the
+// partitions from those machines.
 func (s *Set) Heal(ctx context.Context, name string, others ...string) error {
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		if len(others) == 0 {

@@ -10,8 +10,8 @@ import (
 // Hardware holds a machine's resource limits.
 type Hardware struct {
 	CPUs   float64 `json:"cpus"`   // CPU limit in cores; 0 means no limit
-	Memory int64   `json:"memory"` // bytes; 0 means no limit
-	Disk   int64   `json:"disk"`   // bytes; the backing file is sparse
+	Memory int64   `json:"memory"` // memory limit in bytes; 0 means no limit
+	Disk   int64   `json:"disk"`   // disk size in bytes; the backing file is sparse
 }
 
 // DefaultHardware returns the size of a small control plane node. kubeadm requires 2 CPUs and 1,700 MB of memory.
@@ -20,11 +20,11 @@ func DefaultHardware() Hardware { return Hardware{CPUs: 2, Memory: 4 << 30, Disk
 // machine is a machine's specification, as stored in its machine.json.
 type machine struct {
 	Name  string `json:"name"`
-	Index int    `json:"index"` // position in the subnet, starting at 0
+	Index int    `json:"index"` // the machine's position in the subnet, starting at 0
 	Hardware
 	Debian   int    `json:"debian,omitempty"`   // Debian version; 0 means DefaultDebian
-	RootFS   string `json:"rootfs"`             // the root file system it was installed from
-	LinkRate int64  `json:"linkRate,omitempty"` // bits per second in each direction; 0 means no limit
+	RootFS   string `json:"rootfs"`             // name of the cached root file system that the machine uses
+	LinkRate int64  `json:"linkRate,omitempty"` // bandwidth limit in bit/s per direction; 0 means no limit
 }
 
 // State is a machine's power state.
@@ -43,8 +43,8 @@ type Status struct {
 	Address netip.Addr `json:"address"`
 	Hardware
 	DiskUsed int64    `json:"diskUsed"`           // bytes that the disk occupies on the container host
-	LinkRate int64    `json:"linkRate,omitempty"` // bits per second in each direction; 0 means no limit
-	CutFrom  []string `json:"cutFrom,omitempty"`  // machines that it cannot reach; "*" means all
+	LinkRate int64    `json:"linkRate,omitempty"` // bandwidth limit in bit/s per direction; 0 means no limit
+	CutFrom  []string `json:"cutFrom,omitempty"`  // machines that this machine is partitioned from; "*" means all
 }
 
 // InvalidError reports an invalid request. Nothing was changed.

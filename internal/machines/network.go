@@ -72,7 +72,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 		if unix.Fstatfs(int(ns), &fsinfo) == nil && fsinfo.Type == unix.NSFS_MAGIC {
 			return ns, nil
 		}
-		ns.Close() // an unmounted file left by an interrupted run or a reboot
+		ns.Close() // the file is no longer a namespace mount, after an interrupted run or a reboot
 	}
 	if err := s.removeNetns(); err != nil {
 		return 0, err
@@ -168,7 +168,8 @@ func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, e
 		return 0, err
 	}
 	err := inNetns(set, func() error {
-		// The previous boot's port is deleted with its namespace, but the kernel may not have done that yet.
+		// The bridge port from the machine's previous boot is deleted with its network namespace, but the kernel may
+		// not have done that yet.
 		if old, err := netlink.LinkByName(m.port()); err == nil {
 			if err := netlink.LinkDel(old); err != nil && !errors.Is(err, unix.ENODEV) {
 				return err
@@ -212,15 +213,15 @@ func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 			if m.LinkRate == 0 {
 				err := netlink.QdiscDel(&netlink.GenericQdisc{QdiscAttrs: root, QdiscType: "tbf"})
 				if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) {
-					return nil // no limit was set
+					return nil // the link had no bandwidth limit
 				}
 				return err
 			}
 			rate := uint64(m.LinkRate) / 8         // bytes per second
-			burst := max(uint32(rate/100), 64<<10) // 10 ms, and at least one offloaded packet
+			burst := max(uint32(rate/100), 64<<10) // 10 ms of traffic, and at least one offloaded packet
 			return netlink.QdiscReplace(&netlink.Tbf{
 				QdiscAttrs: root, Rate: rate, Buffer: netlink.Xmittime(rate, burst),
-				Limit: burst + uint32(rate/20), // 50 ms of queue
+				Limit: burst + uint32(rate/20), // queue up to 50 ms of traffic
 			})
 		})
 		if err != nil {

@@ -101,7 +101,7 @@ const probeGroup = "kubewright-probe-"
 func dropDeadProbes() {
 	trees, err := cgroupHierarchies()
 	if err != nil {
-		return // reported by the callers that need cgroups
+		return // callers that need cgroups report this error
 	}
 	groups, _ := filepath.Glob(filepath.Join(trees[0].mount, probeGroup+"*"))
 	for _, g := range groups {
@@ -154,7 +154,7 @@ func probeNetwork() error {
 func probeRules() error {
 	for _, tool := range []string{"nft", "unshare"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return nil // already reported as a missing command
+			return nil // checkRequirements already reports the missing command
 		}
 	}
 	nft := exec.Command("unshare", "--net", "nft", "-f", "-")

@@ -47,8 +47,8 @@ func (s *Set) packages() []string {
 	return slices.Compact(all)
 }
 
-// rootfsKind returns the name prefix of the cached root file systems that a new one for this set supersedes. A set with
-// extra packages has its own prefix, so it does not evict the root file system that the other sets use.
+// rootfsKind returns the name prefix shared by cached root file systems that replace each other. A set of machines with
+// extra packages has a separate prefix, so its builds do not evict the root file system that other sets use.
 func (s *Set) rootfsKind(release string) string {
 	if len(s.config.Packages) > 0 {
 		return "rootfs+" + release
@@ -83,7 +83,7 @@ func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) 
 	}
 	defer unlock()
 	if _, err := os.Stat(path); err == nil {
-		return name, nil // built by the process that held the lock
+		return name, nil // another process built the root file system while we waited for the lock
 	}
 	if err := s.dropStaleRootFS(release, name); err != nil {
 		return "", err
@@ -162,7 +162,7 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	if err != nil {
 		return err
 	}
-	// Work next to the target, where the next build cleans up after a killed one.
+	// Put the work directory next to the target, where the next build removes it if this build is killed.
 	work := dir + ".work"
 	if err := os.Mkdir(work, 0o700); err != nil {
 		return err

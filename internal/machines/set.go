@@ -27,7 +27,7 @@ const (
 	DefaultCacheDir = "/var/cache/kubewright"
 )
 
-// Config identifies a set and its directories.
+// Config identifies a set of local test machines and its directories.
 type Config struct {
 	Name string // the set's name
 	// StateDir defaults to DefaultStateDir. Machines can run only from the default; other directories are for tests of
@@ -57,11 +57,12 @@ type Set struct {
 // state is a set's stored state, the content of its set.json.
 type state struct {
 	Subnet subnet `json:"subnet"`
-	// Cuts lists the sorted pairs of machines that cannot reach each other. "*" means all machines.
+	// Cuts lists the simulated network partitions, as sorted pairs of machines that cannot reach each other. "*" means
+	// all machines.
 	Cuts [][2]string `json:"cuts,omitempty"`
 }
 
-// Open returns the configured set, which need not exist yet. The caller must close it.
+// Open returns the configured set of machines, which need not exist yet. The caller must close it.
 func Open(c Config) (*Set, error) {
 	if err := checkName("set", c.Name); err != nil {
 		return nil, err
@@ -123,7 +124,7 @@ const (
 	lockName = "lock"
 )
 
-// checkDir returns an error unless the directory belongs to a set, even a partially created one.
+// checkDir returns an error unless the directory belongs to a set of machines, even a partially created set.
 func (s *Set) checkDir() error {
 	entries, err := os.ReadDir(s.dir())
 	if err != nil {
@@ -208,7 +209,7 @@ func (s *Set) machines() ([]machine, error) {
 		var m machine
 		err := readJSON(f, &m)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed in the meantime
+			continue // the machine was removed in the meantime
 		}
 		if err != nil {
 			return nil, err
@@ -300,7 +301,7 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 		if err != nil {
 			return nil, err
 		}
-		// The previous holder may have removed the set, including the file that we locked.
+		// The process that held the lock may have removed the set's directory, including the file that we locked.
 		if _, err := os.Stat(path); err == nil {
 			return release, nil
 		}
@@ -366,7 +367,7 @@ func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 		var st state
 		err := readJSON(filepath.Join(s.config.StateDir, name, setFile), &st)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed in the meantime
+			continue // the other set was removed in the meantime
 		}
 		if err != nil {
 			return nil, err

@@ -106,7 +106,7 @@ func TestLeftOversOfAMachineHaveNoPartInTheNext(t *testing.T) {
 	if err := os.MkdirAll(s.machineDir("m1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	// Simulate a "down" that was killed after it removed machine.json.
+	// Simulate a "machines down" command that was killed after it removed machine.json.
 	if err := os.WriteFile(s.diskFile("m1"), []byte("a disk"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,8 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 	if err := os.Remove(precious); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(s.dir(), lockName), nil, 0o600); err != nil { // "up" was killed early
+	// as after a killed "machines up"
+	if err := os.WriteFile(filepath.Join(s.dir(), lockName), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Down(t.Context()); err != nil {

@@ -42,7 +42,7 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 	}
 	defer console.Close()
 	// Slave propagation passes the container host's unmounts on to the machine's mount namespace. If that host's mounts
-	// are private, leaveMounts drops the ones that matter.
+	// are private, nothing propagates, so leaveMounts unmounts the network namespaces explicitly.
 	cmd := exec.Command("unshare", "--mount", "--propagation=slave", "--", s.config.Program, "machines", "supervise",
 		m.Name, "--set", s.config.Name, "--cache-dir", s.config.CacheDir)
 	cmd.Stdout, cmd.Stderr = console, console
@@ -106,8 +106,8 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	}
 }
 
-// leaveMounts unmounts network namespaces from this process's mount namespace, so that it does not keep those of other
-// sets alive. It also mounts a tmpfs over /run, where systemd-nspawn leaves files behind.
+// leaveMounts unmounts network namespace files from this process's mount namespace, so that the process does not keep
+// the networks of other machine sets alive. It also mounts a tmpfs over /run, where systemd-nspawn leaves files behind.
 func (s *Set) leaveMounts() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err

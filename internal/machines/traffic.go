@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// allPeers, as one side of a cut, stands for all other machines and the container host.
+// allPeers, as one side of a simulated network partition, stands for all other machines and the container host.
 const allPeers = "*"
 
-// pair returns two machine names in the sorted order in which cuts are stored.
+// pair returns two machine names in sorted order, the form in which a network partition between them is stored.
 func pair(a, b string) [2]string {
 	if b < a {
 		a, b = b, a
@@ -36,8 +36,8 @@ func cutFrom(cuts [][2]string, name string) []string {
 	return from
 }
 
-// trafficRules returns the nftables ruleset that implements the cuts on the set's bridge. ports maps machine names to
-// bridge ports.
+// trafficRules returns the nftables ruleset that implements network partitions on the machines' bridge. The argument
+// ports maps machine names to bridge ports.
 func trafficRules(cuts [][2]string, ports map[string]string) string {
 	var forward, input, output strings.Builder
 	drop := func(b *strings.Builder, match string) { fmt.Fprintf(b, "\t\t%s drop\n", match) }
@@ -75,7 +75,7 @@ table bridge cuts {
 `, &forward, &input, &output)
 }
 
-// applyTraffic atomically replaces the bridge's rules with those for the given cuts.
+// applyTraffic atomically replaces the bridge's nftables rules with the rules for the given network partitions.
 func (s *Set) applyTraffic(cuts [][2]string) error {
 	all, err := s.machines()
 	if err != nil {
@@ -95,7 +95,8 @@ func (s *Set) applyTraffic(cuts [][2]string) error {
 	return nil
 }
 
-// reapplyTraffic calls applyTraffic if the set's network exists. Otherwise the cuts apply from the set's next start.
+// reapplyTraffic updates the bridge's nftables rules if the machines' network exists. Otherwise the network partitions
+// take effect when the machines next start.
 func (s *Set) reapplyTraffic(st state) error {
 	if _, err := os.Stat(s.netnsPath()); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -103,7 +104,7 @@ func (s *Set) reapplyTraffic(st state) error {
 	return s.applyTraffic(st.Cuts)
 }
 
-// withoutMachine returns the cuts that do not involve the named machine.
+// withoutMachine returns the network partitions that do not involve the named machine.
 func withoutMachine(cuts [][2]string, name string) [][2]string {
 	return slices.DeleteFunc(slices.Clone(cuts), func(c [2]string) bool { return c[0] == name || c[1] == name })
 }

@@ -54,7 +54,7 @@ func Check(steps []Step, groups []Group) error {
 }
 
 // checkCycles returns an error if steps wait for each other. It simulates a run instead of searching the graph, because
-// a condition may be satisfied by some of its steps even though another of them is part of a cycle.
+// a step that needs only some of its prerequisites can start even if another prerequisite is part of a cycle.
 func checkCycles(steps []Step) error {
 	type waiting struct {
 		step   int

@@ -10,9 +10,9 @@ import (
 // CleanUp is the name of the step that removes a host's orphaned resources.
 const CleanUp = "no longer wanted"
 
-// cleanUp adds the step that removes a host's orphaned resources. It runs after the host's other steps, and after the
-// steps that replace these resources. If a removal stops something that is running, the step needs a disruption slot
-// and the host must be healthy afterwards.
+// cleanUp adds the step that removes a host's orphaned resources. That step runs after the host's other steps, and
+// after the steps that replace these resources. If a removal stops a running service, the step counts against the limit
+// of disrupted hosts, and the host must be healthy afterwards.
 func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, replaced map[resource.ID][]StepID) {
 	if len(ids) == 0 {
 		return
@@ -32,7 +32,8 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 	p.remove(s, ids, running, steps)
 }
 
-// groupAndProbes returns the group of a host's first grouped step, and the probes of all its grouped steps.
+// groupAndProbes looks at a host's steps that belong to a disruption group. It returns the group of the first such
+// step, and the probes of all of them.
 func groupAndProbes(host string, steps []Step) (group string, probes []resource.Probe) {
 	for _, s := range steps {
 		if s.Group != "" && s.Member() == host {
@@ -42,9 +43,9 @@ func groupAndProbes(host string, steps []Step) (group string, probes []resource.
 	return group, probes
 }
 
-// removeDropIns adds a step that removes orphaned drop-in files before their unit is started or restarted, if the plan
-// does that anyway. Such a file may be the reason why the unit is down, in which case the regular cleanup would never
-// run. It returns the remaining removals.
+// removeDropIns adds a step that removes orphaned systemd drop-in files before their unit is started or restarted, if
+// the plan starts or restarts that unit anyway. Such a file may be the reason why the unit is down, in which case the
+// regular cleanup would never run. It returns the remaining removals.
 func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
 	first := Step{StepID: StepID{host, "drop-ins " + CleanUp}}
 	var ids []resource.ID
@@ -71,7 +72,8 @@ func (s *StepChange) changesReaderOf(id resource.ID) bool {
 	})
 }
 
-// remove adds step s, which removes the resources in ids. The steps in before may use these resources.
+// remove adds step s to the plan, to remove the resources in ids. The argument before lists earlier steps that may use
+// these resources.
 func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	c := StepChange{Step: s, ID: s.StepID}
 	for _, id := range ids {

@@ -39,10 +39,10 @@ func (s *StepChange) target(id resource.ID) target {
 // later plans are not shown.
 type Announcement struct {
 	targets map[target]bool
-	// leaving holds the hosts whose removal was announced. Which of the removal steps have work may depend on an
-	// earlier round, so all of them count as announced.
+	// leaving holds the hosts whose removal the user saw in the plan. An earlier round may determine which of the
+	// removal steps have work, so all of those steps count as shown.
 	leaving map[string]bool
-	// incomplete holds the hosts whose cleanup was not shown.
+	// incomplete holds the hosts whose steps could not all be computed, so the plan did not show their cleanup.
 	incomplete map[string]bool
 }
 
@@ -74,7 +74,8 @@ func (p *Plan) Announcement() Announcement {
 	return a
 }
 
-// Exceeded returns a blocking finding for each destructive change of a later plan that was not announced.
+// Exceeded returns a blocking finding for each destructive change in a later plan that the user did not see in the
+// original plan.
 func (a Announcement) Exceeded(later *Plan) []Finding {
 	var findings []Finding
 	for i := range later.Steps {

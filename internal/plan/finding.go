@@ -6,7 +6,7 @@ type Kind string
 // The kinds that code checks for. All other findings have no kind.
 const (
 	KindClock Kind = "clock" // a host's clock is wrong
-	// the clock is right; concerns time synchronisation, or the lack of it
+	// the host's clock is right, but time synchronization needs attention
 	KindClockSync     Kind = "clock-sync"
 	KindSwap          Kind = "swap"            // swap is on, or will be after a reboot
 	KindKernel        Kind = "kernel"          // a kernel module or parameter is wrong
@@ -37,14 +37,14 @@ const (
 // Finding is a problem or an observation about a host or the cluster. "status" and "doctor" print it unchanged, and
 // "check" adds the measured value. In a plan, it also states the effect on the planned change.
 type Finding struct {
-	Severity Severity `json:"severity,omitempty"` // see Judged
-	Kind     Kind     `json:"kind,omitempty"`     // empty for most findings
+	Severity Severity `json:"severity,omitempty"` // set by Finding.Judged for a plan's findings
+	Kind     Kind     `json:"kind,omitempty"`     // the finding's class; empty for most findings
 	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
 	Message  string   `json:"message,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`
 
-	// Blocks prevents the plan from changing the host, or from changing anything if the finding concerns the whole
-	// cluster.
+	// Blocks, if true, prevents the plan from changing the host, or from changing anything if the finding concerns the
+	// whole cluster.
 	Blocks bool `json:"blocks,omitempty"`
 	// Careful marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
 	Careful bool `json:"careful,omitempty"`
@@ -67,7 +67,8 @@ func (f Finding) Judged() Finding {
 	return f
 }
 
-// Override turns a blocking finding into a warning if its Loss is known. It returns other findings unchanged.
+// Override turns a blocking finding into a warning, as --force does, if the finding states what would be lost. It
+// returns other findings unchanged.
 func (f Finding) Override() Finding {
 	if f.Blocks && f.Loss != "" {
 		f.Blocks, f.Careful, f.Remedy = false, true, ""

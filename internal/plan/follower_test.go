@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// TestFollower checks that a Pod running from an older manifest counts as unhealthy only once the manifest is up to
-// date. Otherwise all members of a group would look unhealthy before a change, and would be restarted at once.
+// TestFollower checks that a static Pod running from an older manifest counts as unhealthy only once the manifest file
+// is up to date. Otherwise all hosts in a group would look unhealthy before a change, and would be restarted at once.
 func TestFollower(t *testing.T) {
 	manifest := files.NewFile("/etc/kubernetes/manifests/etcd.yaml", "new")
 	runs := container.StaticPodRuns{Name: "etcd", Manifest: manifest.Path}

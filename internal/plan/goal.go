@@ -7,24 +7,26 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Goal is a named state that steps can wait for without knowing which steps provide it. Goals are compared by value, so
-// all uses of a goal must set the same fields.
+// Goal is a named state, such as "API server is healthy", that steps can wait for without knowing which steps bring it
+// about (provide it). Goals are compared by value, so all uses of a goal must set the same fields.
 type Goal struct {
-	// Name is the name of the goal that users see, such as "API server".
+	// Name is the text shown to users for the state that steps wait for. An example is "API server".
 	Name string
-	// Host is the host that the goal concerns. It is empty for a cluster-wide goal.
+	// Host is the host whose state is awaited. It is empty if the state concerns the whole cluster.
 	Host string
-	// AtLeast is the number of providing steps that must be done. Zero means all of them.
+	// AtLeast is how many of the steps that contribute to the goal must be done before the goal is reached. Zero means
+	// all of them.
 	AtLeast int
-	// Mostly makes the goal hold once all providing steps have ended and at most a tenth of them, rounded up, failed.
+	// Mostly, if true, makes the goal count as reached once all contributing steps have ended and at most a tenth of
+	// them, rounded up, failed.
 	Mostly bool
 }
 
 func (g Goal) String() string { return strings.TrimSpace(g.Host + " " + g.Name) }
 
-// Wire converts the goals that steps need, stop and provide into conditions. A goal that no step provides already
-// holds, because its provider has nothing to do. If an unreachable host must keep a goal from holding, a placeholder
-// step provides the goal.
+// Wire converts the goals (named states) that steps need, interrupt and provide into direct dependencies between steps.
+// A goal that no step provides counts as reached, because nothing is left to do for it. If an unreachable host must
+// keep a goal from being reached, a placeholder step provides the goal.
 func Wire(steps []Step) []Step {
 	by, index := map[Goal][]StepID{}, map[StepID]int{}
 	for i, s := range steps {
@@ -58,7 +60,8 @@ func Wire(steps []Step) []Step {
 	return wired
 }
 
-// stop applies the groups and outages of provider to s, which interrupts the provider's service.
+// stop records that step s interrupts the service that another step (the argument provider) sets up. Step s then obeys
+// that step's disruption groups and replica checks.
 func (s *Step) stop(provider Step) {
 	if slices.Contains(s.Affects, provider.StepID) {
 		return
@@ -69,18 +72,18 @@ func (s *Step) stop(provider Step) {
 		s.OtherGroups = append(s.OtherGroups, provider.Group)
 	}
 	for _, o := range provider.Outages {
-		o.Causes = nil // these are the provider's resources, which s does not change
+		o.Causes = nil // these resources belong to the other step; s does not change them
 		s.Outages = append(s.Outages, o)
 	}
 }
 
-// restart is like stop, but s also waits for the service to become healthy again. The argument awaited is true if the
-// provider runs before s.
+// restart records that step s interrupts the service that another step (the argument provider) sets up, and must wait
+// for that service to become healthy again. The argument awaited is true if the other step runs before s.
 func (s *Step) restart(provider Step, awaited bool) {
 	s.stop(provider)
 	for _, p := range provider.Ensures {
-		// Skip a health probe that depends on a resource of the providing step (a resource.Follower), unless that step
-		// runs before s. The resource might not be written yet, so the probe could not pass.
+		// Skip a health probe that depends on a resource of the step that sets up the service, unless that step runs
+		// before s. The resource might not be written yet, so the probe could not pass.
 		if _, follows := p.(resource.Follower); !follows || awaited {
 			s.Restores = append(s.Restores, p)
 		}

@@ -6,29 +6,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Outage describes the temporary loss of one instance of a replicated service, such as an etcd member. Just before the
-// step starts, the engine probes all instances. It stops a healthy one only if enough of the others are healthy.
+// Outage describes the temporary loss of one replica of a service, such as an etcd member. Just before the step starts,
+// all replicas are probed. A healthy replica is stopped only if enough of the others are healthy.
 type Outage struct {
-	// Service identifies the service, and names it in messages: "etcd".
+	// Service identifies the replicated service and names it in messages, for example "etcd".
 	Service string
-	// Instance is the instance that the step stops.
+	// Instance is the service replica that the step stops.
 	Instance Instance
 	Others   []Instance
-	// Needed is the number of other instances that must be healthy.
+	// Needed is the number of the service's other replicas that must be healthy.
 	Needed int
-	// Causes lists the resources whose change stops the instance. If it is empty, every disruptive change does.
+	// Causes lists the resources whose change stops the service replica. If the list is empty, every disruptive change
+	// stops it.
 	Causes []resource.ID
 }
 
 // Instance is one replica of a service.
 type Instance struct {
 	Name string
-	// Probe runs on Host. An instance without a probe counts as healthy.
+	// Host is the host on which Probe, the replica's health check, runs. A replica without a probe counts as healthy.
 	Host  string
 	Probe resource.Probe
 }
 
-// ExpectedOutages returns the outages that the step's changes cause.
+// ExpectedOutages returns the service replicas, such as etcd members, that the step's planned changes will stop.
 func (s *StepChange) ExpectedOutages() []Outage {
 	return slices.DeleteFunc(slices.Clone(s.Outages), func(o Outage) bool {
 		return !slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
@@ -37,13 +38,13 @@ func (s *StepChange) ExpectedOutages() []Outage {
 	})
 }
 
-// Fails reports whether the plan found a probe of the step failing.
+// Fails reports whether the given probe of the step failed during planning.
 func (s *StepChange) Fails(p resource.Probe) bool {
 	return slices.ContainsFunc(s.Unhealthy, func(r Remark) bool { return r.Resource == p.ID() })
 }
 
-// Repairs reports whether the step only disrupts something that is already down. For a step that replaces several
-// static Pods, this requires that its replicated service is down, or that every Pod it replaces is.
+// Repairs reports whether the step only disrupts services that are already down. For a step that replaces several
+// static Pods, this requires that its replica of a replicated service is down, or that every replaced Pod is down.
 func (s *StepChange) Repairs() bool {
 	for _, o := range s.Outages {
 		if o.Instance.Probe != nil && s.Fails(o.Instance.Probe) {
@@ -53,7 +54,7 @@ func (s *StepChange) Repairs() bool {
 	return len(s.Unhealthy) > 0 && !slices.ContainsFunc(s.Ensures, s.replacesHealthy)
 }
 
-// replacesHealthy reports whether the step replaces a healthy service: p follows a resource that the step changes
+// replacesHealthy reports whether the step replaces a healthy service: probe p checks a resource that the step changes
 // disruptively, and all probes with the same name pass.
 func (s *StepChange) replacesHealthy(p resource.Probe) bool {
 	f, follows := p.(resource.Follower)

@@ -28,11 +28,12 @@ const (
 // Observation is the state that an agent observed on its host. It includes only resources that differ from the desired
 // state or have something to report.
 type Observation struct {
-	Resources map[string]resource.Observed `json:"resources,omitempty"` // by resource.ID.String
+	// observed state, keyed by resource.ID.String
+	Resources map[string]resource.Observed `json:"resources,omitempty"`
 	// Removals lists the orphaned resources, in removal order: Kubewright installed them, but no step wants them any
 	// more.
 	Removals []resource.ID `json:"removals,omitempty"`
-	// Running lists the removals that stop something: units, Pods and manifests.
+	// Running lists the orphaned resources whose removal stops a running service: units, Pods and manifests.
 	Running []resource.ID `json:"running,omitempty"`
 	// Unhealthy holds the reason for each failing probe, by resource.ID.String.
 	Unhealthy map[string]string `json:"unwell,omitempty"`
@@ -43,7 +44,7 @@ type ResourceChange struct {
 	Resource resource.ID       `json:"resource"`
 	Action   Action            `json:"action"`
 	Changes  []resource.Change `json:"changes,omitempty"`
-	// stops marks a removal that stops something. It is not part of the plan's JSON or digest.
+	// stops is true for a removal that stops a running service. The field is not part of the plan's JSON or digest.
 	stops bool
 }
 
@@ -108,7 +109,7 @@ type Input struct {
 	Groups   []Group
 	Problems []Finding
 	Hosts    []string              // in display order
-	Found    map[string]Difference // by host
+	Found    map[string]Difference // by host: how it differs from the desired state
 	Missing  map[string]string     // by host: why it could not be observed
 }
 
@@ -124,7 +125,7 @@ type Difference struct {
 // be discarded. The zero value is ready to use. It is safe for concurrent use.
 type Comparison struct {
 	mu    sync.Mutex
-	lines map[[sha256.Size]byte][]string // diffs by hash, stored once because most hosts have the same
+	lines map[[sha256.Size]byte][]string // diff lines by hash, shared because most hosts have identical diffs
 }
 
 // Compare compares the steps of a host with the state observed on that host.
@@ -247,7 +248,7 @@ func compare(s Step, all Observation) StepChange {
 		}
 		if t, ok := r.(resource.Triggered); ok {
 			if by := triggers(t, changed, o.Pending); len(by) > 0 {
-				// empty if the service that reads the resource is not running
+				// The change is empty if the service that reads the resource is not running.
 				if c := t.Trigger(o, by); c.What != "" {
 					changes = append(changes, c)
 				}
@@ -274,8 +275,9 @@ func compare(s Step, all Observation) StepChange {
 	return c
 }
 
-// triggers returns the resources whose change requires t to be applied again: those that change in this plan, and those
-// that changed earlier without t being applied, even if they are no longer wanted.
+// triggers returns the resources whose change requires resource t to be applied again, such as the configuration files
+// of a unit. These are resources that change in this plan, and resources that changed earlier without t being applied,
+// even if they are no longer wanted.
 func triggers(t resource.Triggered, changed map[resource.ID]bool, pending []resource.ID) []resource.ID {
 	var by []resource.ID
 	for _, id := range t.TriggeredBy() {
@@ -296,11 +298,11 @@ type Counts struct {
 	Create    int `json:"create"`
 	Update    int `json:"update"`
 	Remove    int `json:"remove"`
-	Disturb   int `json:"disturb"` // steps that briefly stop a cluster service
+	Disturb   int `json:"disturb"` // number of steps that briefly stop a cluster service
 	Unhealthy int `json:"unwell"`
 	Unknown   int `json:"unknown"`
 	Blocked   int `json:"blocked"`
-	Hosts     int `json:"hosts"` // hosts that have work
+	Hosts     int `json:"hosts"` // number of hosts that have work
 }
 
 // Counts returns the totals of the plan.
@@ -395,7 +397,7 @@ func (p *Plan) Digest() string {
 	slices.SortStableFunc(all, func(a, b change) int { return cmp.Compare(a.Step.String(), b.Step.String()) })
 	b, err := json.Marshal(all)
 	if err != nil {
-		panic(fmt.Sprintf("cannot encode a plan as JSON: %v", err)) // it holds only strings and lists
+		panic(fmt.Sprintf("cannot encode a plan as JSON: %v", err)) // a plan holds only strings and lists
 	}
 	sum := sha256.Sum256(b)
 	return "sha256:" + hex.EncodeToString(sum[:])

@@ -58,8 +58,8 @@ func present(values ...string) resource.Observed {
 	return o
 }
 
-// runs returns the observation of a unit in the desired state. Agents report such units, because a change may trigger
-// them.
+// runs returns the observation of a systemd unit in the desired state. Agents report such units, because a changed file
+// may require a restart.
 func runs() resource.Observed { return present("active", "active", "enabled", "enabled") }
 
 func upToDate() plan.Observation {
@@ -88,7 +88,7 @@ type world struct {
 	observed map[string]plan.Observation
 	missing  map[string]string
 	problems []plan.Finding
-	replaces resource.ID // Replaces of the first step
+	replaces resource.ID // a resource that the first step replaces (Step.Replaces)
 }
 
 func (w world) plan(t *testing.T) *plan.Plan {
@@ -431,7 +431,7 @@ func TestTriggers(t *testing.T) {
 	}
 }
 
-// quiet is a unit that needs no restart when it is triggered.
+// quiet is a systemd unit that needs no restart when its files change.
 type quiet struct{ systemd.Unit }
 
 func (quiet) Trigger(resource.Observed, []resource.ID) resource.Change { return resource.Change{} }
@@ -537,7 +537,8 @@ func TestSave(t *testing.T) {
 	}
 }
 
-// Only blocking findings with a Loss can be overridden. They then stop blocking and report that they were overridden.
+// Only blocking findings that state what would be lost can be overridden with --force. They then stop blocking and
+// report that they were overridden.
 func TestOverride(t *testing.T) {
 	hard := plan.Finding{Host: "m1", Message: "it belongs to another cluster", Remedy: "Leave it", Blocks: true}
 	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Careful: true}
@@ -589,7 +590,8 @@ func TestCheckSeesMistakes(t *testing.T) {
 	}
 }
 
-// If a condition needs only one of two steps, the other may wait for it without forming a cycle.
+// If a step needs only one of two prerequisites, the second prerequisite may depend on that step without forming a
+// cycle.
 func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 	a, b, c := id("m1", "a"), id("m2", "a"), id("m2", "c")
 	steps := func(atLeast int) []plan.Step {

@@ -16,10 +16,10 @@ type Saved struct {
 	Kind    string    `json:"kind"`
 	Version int       `json:"version"`
 	Made    time.Time `json:"made"`
-	// File is the absolute path of the cluster file, and Content is its content at the time.
+	// File is the absolute path of the cluster file, and Content is that file's content when the plan was saved.
 	File    string `json:"file"`
 	Content []byte `json:"content"`
-	// Kubernetes and Bundle identify the bundle.
+	// Kubernetes and Bundle identify the software bundle that the plan was made with.
 	Kubernetes string `json:"kubernetes"`
 	Bundle     string `json:"bundle"`
 	// Digest is the result of Plan.Digest.

@@ -27,26 +27,28 @@ type Step struct {
 	Ensures []resource.Probe
 	// Requires lists the conditions that must hold before the step starts.
 	Requires []Condition
-	// Needs lists the goals that must be reached before the step starts, and Provides the goals that it contributes to.
-	// Wire converts both into conditions.
+	// Needs lists the goals (named states) that must be reached before the step starts. Provides lists the goals that
+	// the step helps to reach. The Wire function converts both into dependencies between steps.
 	Needs, Provides []Goal
-	// Stops lists the goals on the step's own host that it interrupts. Wire gives the step the groups and outages of
-	// their providers, and lists the providers in Affects.
+	// Stops lists the services on the step's own host that the step interrupts, each identified by its goal. The Wire
+	// function gives the step the disruption groups and replica checks of the steps that set up these services, and
+	// lists those steps in Affects.
 	Stops []Goal
-	// Restarts is like Stops, but the step also waits for the goals to hold again: Wire adds their probes to Restores.
+	// Restarts lists services that the step interrupts, as Stops does, but the step also waits for them to become
+	// healthy again: the Wire function adds their probes to Restores.
 	Restarts []Goal
 	Affects  []StepID
-	// Outages lists the instances of replicated services that the step stops if it is disruptive.
+	// Outages lists the service replicas, such as etcd members, that the step stops if it is disruptive.
 	Outages []Outage
-	// Restores lists probes that must pass again before the step is done. Unlike Ensures, they are not checked during
-	// planning.
+	// Restores lists probes that must pass again before the step is done. Unlike the probes in Ensures, they are not
+	// checked during planning.
 	Restores []resource.Probe
-	// OtherGroups lists groups that must admit the step in addition to Group.
+	// OtherGroups lists further disruption groups, besides Group, whose limits must allow the step to start.
 	OtherGroups []string
 	// Leads marks a step that restarts the etcd leader, whose host is therefore disrupted last.
 	Leads bool
-	// Steady makes the next steps on the same host wait until this step has stayed healthy. By default they start as
-	// soon as it is healthy.
+	// Steady, if true, makes the next steps on the same host wait until this step's probes have kept passing for a
+	// while. By default they start as soon as the probes pass.
 	Steady bool
 	// HealthyFor is the minimum time for which the probes must keep passing. It is meant for changes that other
 	// components react to with a delay.
@@ -57,10 +59,11 @@ type Step struct {
 	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
 	// node is uncordoned.
 	Until StepID
-	// Replaces lists resources on other hosts that this step's host stops needing once the step is done. If they are
-	// orphaned, they are removed only after this step.
+	// Replaces lists resources on other hosts that this step's host no longer needs once the step is done. If those
+	// resources are orphaned, they are removed only after this step.
 	Replaces []resource.ID
-	// About names another host that the step waits for, if any. The step fails if that host is lost.
+	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
+	// unreachable.
 	About string
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
@@ -74,7 +77,8 @@ type Step struct {
 // Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.
 func (s Step) Member() string { return cmp.Or(s.About, s.Host) }
 
-// Condition holds while enough of its steps are done and healthy. It fails when too few of them can still succeed.
+// Condition is a prerequisite of a step. It is met while enough of the listed steps are done and healthy, and fails
+// when too few of them can still succeed.
 type Condition struct {
 	// Name is shown to users while a step waits for the condition.
 	Name string
@@ -111,10 +115,10 @@ type Group struct {
 	Members []string // host names
 	// AtOnce is the maximum number of members that are disrupted at a time. It must be at least 1.
 	AtOnce int
-	// MinHealthy is the number of other members that must be healthy before a healthy member is disrupted.
+	// MinHealthy is the number of other hosts in the group that must be healthy before a healthy host is disrupted.
 	MinHealthy int
-	// Canary requires one member to succeed before any other is disrupted.
+	// Canary, if true, requires a change to succeed on one host of the group before any other host is disrupted.
 	Canary bool
-	// StopAfter is the number of failed members at which the rollout stops. Zero means no limit.
+	// StopAfter is the number of failed hosts at which the rollout stops. Zero means no limit.
 	StopAfter int
 }

@@ -15,7 +15,7 @@ import (
 type TextOptions struct {
 	// Lines is the maximum number of changed lines shown per file. Zero means no limit.
 	Lines int
-	// Notes shows harmless findings and skipped host settings, and does not shorten lists.
+	// Notes, if true, shows informational findings and skipped host settings, and does not shorten lists.
 	Notes bool
 	// Color enables colored output.
 	Color bool
@@ -74,7 +74,7 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	t.overview(p)
 	above := t.rows
 	t.warnings(p, o.Notes)
-	shown := map[string]string{} // maps a step and change to the host for which it was shown
+	shown := map[string]string{} // by step and change: the host under which the change was printed
 	host := ""
 	for i := range p.Steps {
 		s := &p.Steps[i]
@@ -195,7 +195,7 @@ func (t *textWriter) change(r ResourceChange) {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
 	for _, c := range r.Changes {
-		// "+" already shows that it is new
+		// The "+" prefix already shows that a resource is new, so omit details that say only that.
 		if r.Action != Create || c.What != "present" && len(c.Lines) == 0 || c.Why != "" {
 			color := ""
 			if c.Disturbs {
@@ -258,7 +258,7 @@ func (t *textWriter) summary(p *Plan) {
 	if p.Empty() {
 		suffix := ", everything matches the cluster file"
 		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
-			suffix = "" // a warning was printed, so only these hosts are known to match
+			suffix = "" // after a warning, do not claim that everything matches
 		}
 		t.printf(green, "%s: nothing to do%s.\n", plural(len(p.Hosts), "host"), suffix)
 		return

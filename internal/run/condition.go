@@ -7,19 +7,19 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// need is a plan condition together with the nodes of the steps that it names.
+// need is a prerequisite of a step (a plan.Condition), together with the run-time state of the steps that it waits for.
 type need struct {
 	plan.Condition
 	of []*node
 }
 
-// verdict is the state of a condition. Later values are worse.
+// verdict states whether a step's prerequisite is met. Higher values are worse.
 type verdict int
 
 const (
 	satisfied verdict = iota
-	// tainted means that enough steps are done, but only by counting steps that have a failure among their own
-	// prerequisites. Only a harmless step may build on such a condition.
+	// tainted means that enough of the awaited steps are done, but only by counting steps whose own prerequisites
+	// include a failure. Only a step that removes and disrupts nothing may then run.
 	tainted
 	pending
 	unsatisfiable
@@ -28,7 +28,8 @@ const (
 // tally counts the steps of a condition by outcome.
 type tally struct {
 	clean, tainted, unfinished int
-	// failure is the cause of a step that failed or was skipped, and taint that of a tainted step.
+	// failure is the original failure behind a failed or skipped step. taint is the failure among the prerequisites of
+	// a step that is done nevertheless.
 	failure, taint *becauseError
 }
 
@@ -52,7 +53,8 @@ func (c need) tally(host string) (t tally) {
 	return t
 }
 
-// judge returns the verdict on a tally and, for a tainted or unsatisfiable condition, the cause.
+// judge decides from the counted step outcomes whether the condition is met. If a failed step, direct or indirect,
+// keeps the condition from being met, judge also returns that failure.
 func (c need) judge(t tally) (verdict, *becauseError) {
 	needed := c.Needed()
 	if c.Mostly {
@@ -97,7 +99,7 @@ func (e *execution) consider(n, because *node) {
 }
 
 // considerNoOp completes a step without changes once its prerequisites have finished, which preserves transitive order.
-// The step inherits their failure as a taint.
+// If a prerequisite failed, the step passes that failure on to its own dependents.
 func (e *execution) considerNoOp(n, because *node) {
 	var taint *becauseError
 	for _, c := range n.needs {
@@ -164,7 +166,8 @@ func (e *execution) setHealthy(n *node, now bool) {
 	}
 }
 
-// unready returns steps to the waiting state if they became ready while the host of n was healthy.
+// unready takes back the early start of steps that follow step n on the same host: they were ready while that host was
+// healthy, and now wait again.
 func (e *execution) unready(n *node) {
 	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
 		back := other.Host == n.Host && slices.Contains(n.blocks, other)

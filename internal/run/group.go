@@ -9,25 +9,25 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// group is the state of a disruption group during a run.
+// group is the run-time state of a disruption group: a set of hosts of which only a few may be disrupted at a time.
 type group struct {
 	plan.Group
-	// unhealthy holds, for each member, the reasons why it is unhealthy: step names or reasonUnreachable. A member
-	// without reasons counts as healthy.
+	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step names or reasonUnreachable. A
+	// host without reasons counts as healthy.
 	unhealthy map[string]map[string]bool
-	disrupted map[string]int // number of steps that are disrupting each previously healthy member
-	// failed holds the members that did not recover from a disruption, in this run or an earlier one.
+	disrupted map[string]int // by host that was healthy before: number of steps that are disrupting it
+	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
-	succeeded bool    // whether any member has recovered from a disruption
-	trials    *trials // shared by all groups
+	succeeded bool    // whether any host in the group has recovered from a disruption
+	trials    *trials // outcomes of steps, shared by all host groups
 }
 
-// trials tracks the outcome of each step name across all groups. A change that breaks the kubelet on a control plane
-// node would also break it on workers.
+// trials tracks the outcome of each step, by name, across all groups of hosts. A change that breaks the kubelet on a
+// control plane node would also break it on workers.
 type trials struct {
-	broken  map[string]map[string]*group // by step: hosts that are unhealthy after it, with their groups
-	running map[string]map[string]int    // by step and group: number of healthy members being disrupted
-	passed  map[string]bool              // by step: whether any host has recovered from it
+	broken  map[string]map[string]*group // by step name: hosts that the step left unhealthy, with their groups
+	running map[string]map[string]int    // by step name and group: number of healthy hosts being disrupted
+	passed  map[string]bool              // by step name: whether any host recovered after the step
 }
 
 func newTrials() *trials {
@@ -44,7 +44,8 @@ func (t *trials) recordFailure(step, host string, of *group) {
 	t.broken[step][host] = of
 }
 
-// canaryInOtherGroup reports whether a step that has not yet succeeded anywhere is running in another group.
+// canaryInOtherGroup reports whether a step that has not yet succeeded on any host is being tried on a host in another
+// disruption group.
 func (t *trials) canaryInOtherGroup(step, group string) bool {
 	if t.passed[step] {
 		return false
@@ -57,7 +58,7 @@ func (t *trials) canaryInOtherGroup(step, group string) bool {
 	return false
 }
 
-// begin records that a step starts to disrupt a healthy member of a group; end undoes that.
+// begin records that a step starts to disrupt a healthy host in a disruption group. The end method reverses this.
 func (t *trials) begin(step, group string) {
 	if t.running[step] == nil {
 		t.running[step] = map[string]int{}
@@ -71,10 +72,12 @@ func (t *trials) end(step, group string) {
 	}
 }
 
-// reasonUnreachable marks a member that cannot be reached. The group does not rely on it, although it may be healthy.
+// reasonUnreachable marks a host that cannot be reached. Its disruption group does not count the host as available,
+// although it may be healthy.
 const reasonUnreachable = ""
 
-// newGroup returns the initial state of a group. The list failed names the members that failed in earlier runs.
+// newGroup returns the initial state of a disruption group. The argument failed lists the hosts that failed in earlier
+// runs.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
 		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
@@ -89,33 +92,32 @@ func newGroup(g plan.Group, failed []string, all *trials) *group {
 	return s
 }
 
-// forgetRecovered clears the failure of members that failed in an earlier run but are now healthy and have no work
-// left.
+// forgetRecovered clears the failure of hosts that failed in an earlier run but are now healthy and have no work left.
 func (g *group) forgetRecovered(atWork func(host string) bool) {
 	maps.DeleteFunc(g.failed, func(host string, _ bool) bool { return g.countsOn(host) && !atWork(host) })
 }
 
-// isHealthy reports whether a member has no known failure, which means that working on it may disrupt it. An
-// unreachable member counts as healthy here.
+// isHealthy reports whether a host has no known failure, which means that a change could interrupt a working service.
+// An unreachable host counts as healthy here.
 func (g *group) isHealthy(host string) bool {
 	u := g.unhealthy[host]
 	return len(u) == 0 || len(u) == 1 && u[reasonUnreachable]
 }
 
-// countsOn reports whether a member is known to be healthy, so that the group can rely on it while others are
+// countsOn reports whether a host is known to be healthy, so that its group can rely on it while other hosts are
 // disrupted.
 func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 }
 
-// markUnhealthy records that a member is unhealthy. The reason is a step name or reasonUnreachable.
+// markUnhealthy records that a host in the group is unhealthy. The reason is a step name or reasonUnreachable.
 func (g *group) markUnhealthy(host, why string) {
 	if u, member := g.unhealthy[host]; member {
 		u[why] = true
 	}
 }
 
-// broken returns, sorted, the failed hosts that count against running a step on the given host. A host in another group
-// counts only if it was healthy before it was disrupted: among thousands of workers, some are always broken for
-// unrelated reasons.
+// broken returns the sorted names of the failed hosts that count toward the failure limit when a step is to run on the
+// given host. A host in another disruption group counts only if it was healthy before it was disrupted: among thousands
+// of workers, some are always broken for unrelated reasons.
 func (g *group) broken(host, step string) []string {
 	all := maps.Clone(g.failed)
 	for other, of := range g.trials.broken[step] {
@@ -127,8 +129,8 @@ func (g *group) broken(host, step string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// refusal returns why a host cannot get a disruption slot for a step now, or "" if it can. MinHealthy is checked only
-// if counted is true.
+// refusal returns why a step may not disrupt a host now, or "" if it may. The group's minimum number of healthy hosts
+// is checked only if counted is true.
 func (g *group) refusal(host, step string, counted bool) string {
 	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
@@ -146,7 +148,8 @@ func (g *group) refusal(host, step string, counted bool) string {
 	return ""
 }
 
-// tooFew returns a message if fewer than MinHealthy members other than host are healthy, and "" otherwise.
+// tooFew returns a message if, apart from the given host, fewer than MinHealthy hosts in the group are healthy.
+// Otherwise it returns "".
 func (g *group) tooFew(host string) string {
 	others := 0
 	for m := range g.unhealthy {
@@ -176,7 +179,8 @@ func listHosts(hosts []string) string {
 // holdsSlot reports whether a step is disrupting a host already.
 func (g *group) holdsSlot(host string) bool { return g.disrupted[host] > 0 }
 
-// take gives a host a disruption slot for a step, or lets the step share the one that the host holds.
+// take counts a host against the group's limit of concurrently disrupted hosts. Several steps on the same host count
+// once.
 func (g *group) take(host, step string) {
 	g.disrupted[host]++
 	g.trials.begin(step, g.Name)
@@ -189,7 +193,8 @@ func (g *group) release(host, step string) {
 	g.trials.end(step, g.Name)
 }
 
-// end records the outcome of a step. The argument disrupted is true if the step holds a slot.
+// end records the outcome of a step. The argument disrupted is true if the step counted against the group's limit of
+// disrupted hosts.
 func (g *group) end(host, step string, disrupted, success bool) {
 	if disrupted {
 		g.release(host, step)
@@ -199,7 +204,7 @@ func (g *group) end(host, step string, disrupted, success bool) {
 		delete(g.unhealthy[host], reasonUnreachable)
 		delete(g.trials.broken[step], host)
 		if len(g.unhealthy[host]) == 0 {
-			delete(g.failed, host) // the failure from an earlier run is resolved
+			delete(g.failed, host) // the host has recovered from its failure in an earlier run
 		}
 		g.succeeded = g.succeeded || disrupted
 		g.trials.passed[step] = g.trials.passed[step] || disrupted

@@ -39,7 +39,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, within+lasting, errUnhealthy)
 	defer cancel()
 	pause, lastReason, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
-	var since time.Time // start of the current run of passing probes
+	var since time.Time // time since which the probes have passed without interruption
 	for {
 		unhealthy, err := h.Check(ctx, probes)
 		healthy := err == nil && len(unhealthy) == 0

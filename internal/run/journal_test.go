@@ -124,7 +124,7 @@ func TestReport(t *testing.T) {
 	for _, s := range r.Critical {
 		path = append(path, strings.TrimSpace(s.Host+" "+s.Step)+" "+s.Begin.String()+" "+s.Elapsed.String())
 	}
-	// m1 b started when m2 a finished; no step waited for m1 a.
+	// Step b on host m1 started when step a on m2 finished; no step waited for step a on m1.
 	if want := []string{"connecting, looking and planning 0s 2s", "m2 a 2s 4.5s", "m1 b 6.5s 2.5s",
 		"ending 9s 500ms"}; !slices.Equal(path, want) {
 		t.Errorf("the critical path is %q, want %q", path, want)
@@ -149,7 +149,7 @@ func TestReportOfRounds(t *testing.T) {
 		at(6, event.Event{Kind: event.StepDone, Host: "m1", Step: "b"}),
 		at(8, event.Event{Kind: event.RoundStarted, Total: 2}),
 		at(8, event.Event{Kind: event.StepStarted, Host: "m2", Step: "c"}),
-		// m1 a finished in the previous round.
+		// The prerequisite, step a on host m1, finished in the previous round.
 		at(9, event.Event{Kind: event.StepStarted, Host: "m1", Step: "b", After: "m1 a"}),
 		at(9, event.Event{Kind: event.StepDone, Host: "m2", Step: "c"}),
 		at(13, event.Event{Kind: event.StepDone, Host: "m1", Step: "b"}),

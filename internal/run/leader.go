@@ -8,10 +8,10 @@ import "slices"
 //
 // This order is only a preference. It is dropped if it would stall the run.
 type leader struct {
-	host string // empty if no step restarts the leader
-	// peers holds the steps that make the same disruptive change on the members of a group.
+	host string // the etcd leader's host; empty if no step restarts the leader
+	// peers holds, for each disruptive change, the steps that make it on the hosts of one disruption group.
 	peers map[turn][]*node
-	// first holds the member on which each of these changes started first.
+	// first holds, for each disruptive change, the host on which it started first.
 	first map[turn]string
 }
 
@@ -33,15 +33,16 @@ func newLeader(nodes []*node) leader {
 	return l
 }
 
-// waits reports whether a step on the leader's host must let other members go first.
+// waits reports whether a step on the etcd leader's host must wait until the same step has started on the other hosts
+// of its group.
 func (l *leader) waits(n *node) bool {
 	return n.Member() == l.host && !n.resumed() && slices.ContainsFunc(l.peers[n.turn()], func(other *node) bool {
 		return other.Member() != l.host && other.state < running
 	})
 }
 
-// begin records that a step starts. The member that restarted first has run longest when the leader stops, so it is the
-// leader during the next round of restarts.
+// begin records that a step starts, and predicts the next etcd leader. The member that restarted first has run longest
+// when the leader stops, so it leads during the next round of restarts.
 func (l *leader) begin(n *node) {
 	if l.first[n.turn()] == "" {
 		l.first[n.turn()] = n.Member()
@@ -51,7 +52,7 @@ func (l *leader) begin(n *node) {
 	}
 }
 
-// drop gives up the leader-last order, and reports whether it was in effect.
+// drop stops holding back the etcd leader's restart until last, and reports whether that order was in effect.
 func (l *leader) drop() bool {
 	had := l.host != ""
 	l.host = ""

@@ -19,7 +19,7 @@ func (l *lab) order(step string) string {
 	return strings.Join(hosts, " ")
 }
 
-// A minor upgrade restarts each member twice. Leadership must change only once per round of restarts.
+// A minor upgrade restarts each etcd member twice. The etcd leader must change only once per round of restarts.
 func TestLeaderGoesLast(t *testing.T) {
 	planes := []string{"cp1", "cp2", "cp3"}
 	for leads, want := range map[string][2]string{

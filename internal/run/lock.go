@@ -32,9 +32,9 @@ func (e *BusyError) Error() string {
 	return fmt.Sprintf("another run holds the lock on %s: %s", e.Host, e.Holder)
 }
 
-// FewLocksError reports that too few core hosts are reachable to lock a majority of them.
+// FewLocksError reports that too few control plane and etcd hosts are reachable to lock a majority of them.
 type FewLocksError struct {
-	CoreHosts int // total number of core hosts
+	CoreHosts int // total number of control plane and etcd hosts
 	Held      int // number of locks acquired
 	Err       error
 }

@@ -58,8 +58,8 @@ func TestLock(t *testing.T) {
 	lost, broken := &agent.LostError{Host: "b", Err: errors.New("cut")}, errors.New("/run is read-only")
 	for _, c := range []struct {
 		name    string
-		holders []string // initial holders on a, b and c; "gone" means unreachable
-		err     error    // error of b's Lock
+		holders []string // runs that initially hold the locks of hosts a, b and c; "gone" means unreachable
+		err     error    // error returned when host b is locked
 		want    string
 		asked   string
 		waits   bool
@@ -107,7 +107,7 @@ func TestLock(t *testing.T) {
 					if hosts["a"].holder != "" || hosts["b"].holder != "" {
 						t.Error("Lock kept its other locks while waiting")
 					}
-					asked = asked[:min(len(asked), 5)] // the retries repeat this sequence
+					asked = asked[:min(len(asked), 5)] // each retry repeats these five calls
 				} else if (err == nil) != (c.want == "") || err != nil && err.Error() != c.want {
 					t.Errorf("%v, want %q", err, c.want)
 				}

@@ -16,52 +16,52 @@ import (
 )
 
 const (
-	// outagePatience limits the wait for the other instances of a service to become healthy.
+	// outagePatience limits how long a step waits for the other replicas of a service, such as etcd, to become healthy.
 	outagePatience = time.Minute
-	// An instance that the plan found healthy counts as down once it has failed its probe for downAfter. During an
-	// election, all etcd members fail theirs for a few seconds.
+	// A replica that was healthy during planning counts as down once it has failed its probe for downAfter. During a
+	// leader election, all etcd members fail their probes for a few seconds.
 	downAfter = 15 * time.Second
-	// probeTimeout limits one query of an instance, including a new connection to its host.
+	// probeTimeout limits one health probe of a service replica, including a new connection to its host.
 	probeTimeout = 15 * time.Second
 	probePause   = 500 * time.Millisecond
 )
 
-// ErrUnsafe is the error of a step that did not start because stopping its instance would leave a replicated service
-// with too few healthy instances.
+// ErrUnsafe is the error of a step that did not start because it would stop a replica of a service, such as etcd, and
+// leave too few healthy replicas.
 var ErrUnsafe = errors.New("nothing was changed")
 
-// gate decides whether a step may stop an instance of a replicated service. Groups decide from the plan, which may be
-// minutes old when a step starts; the gate decides from probes made immediately before the step.
+// gate decides whether a step may stop one replica of a service, such as an etcd member. Disruption groups decide from
+// the plan, which may be minutes old when a step starts; the gate decides from probes made immediately before the step.
 type gate struct {
 	mu       sync.Mutex
 	services map[string]*service
-	// turns counts the admitted outages of healthy instances. Probes made before the latest such outage are out of
-	// date.
+	// turns counts how often a step was allowed to stop a healthy replica. Probe results from before the latest such
+	// stop are out of date.
 	turns int
 }
 
-// service is the state of a replicated service during a run. All instances are identified by name.
+// service is the state of a replicated service, such as etcd, during a run. Its replicas are identified by name.
 type service struct {
-	// holder is the previously healthy instance that is being disrupted. There is at most one.
+	// holder names the previously healthy replica that a step is currently disrupting. There is at most one.
 	holder string
-	// steps maps each unfinished step that was allowed to interrupt this service to the name of the service instance
-	// that the step interrupts.
+	// steps maps each unfinished step that was allowed to interrupt this service to the name of the replica that the
+	// step stops.
 	steps map[*node]string
-	// stopped holds the instances that were healthy until this run disrupted them.
+	// stopped holds the service's replicas that were healthy until this run disrupted them.
 	stopped map[string]bool
 }
 
-// survey is the result of probing a service just before an outage.
+// survey is the result of probing all replicas of a service just before one of them is stopped.
 type survey struct {
-	// unhealthy holds the reason for each instance that failed its probe.
+	// unhealthy holds the reason for each replica that failed its probe.
 	unhealthy map[string]string
-	// downSince is when the instance to be stopped first failed its probe. It is zero if the probe passes.
+	// downSince is the time at which the replica to be stopped first failed its probe. It is zero if the probe passes.
 	downSince time.Time
-	// expected reports whether the plan already found the instance to be stopped unhealthy.
+	// expected reports whether the replica to be stopped was already unhealthy during planning.
 	expected bool
 }
 
-// admit waits until all services can spare the instances that a step stops.
+// admit waits until every replicated service that a step interrupts has enough other healthy replicas.
 func (e *execution) admit(ctx context.Context, n *node) error {
 	outages := n.change.ExpectedOutages()
 	surveys := make([]survey, len(outages))
@@ -80,7 +80,7 @@ func (e *execution) admit(ctx context.Context, n *node) error {
 			continue
 		case why == "":
 			return nil
-		case busy: // running steps will finish, and may bring the missing instances back
+		case busy: // running steps will finish, and may bring the missing replicas back
 			deadline = time.Now().Add(outagePatience)
 		case time.Now().After(deadline):
 			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
@@ -97,8 +97,8 @@ func (e *execution) admit(ctx context.Context, n *node) error {
 	return nil
 }
 
-// survey probes all instances of a service concurrently. An instance that cannot be probed counts as neither healthy
-// nor down.
+// survey probes all replicas of a service concurrently. A replica that cannot be probed counts as neither healthy nor
+// down.
 func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
@@ -129,7 +129,7 @@ func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	return s
 }
 
-// probe returns why an instance is unhealthy, or "" if it is healthy. It also reports whether the instance's host
+// probe returns why a service replica is unhealthy, or "" if it is healthy. It also reports whether the replica's host
 // answered.
 func (e *execution) probe(ctx context.Context, instance plan.Instance) (why string, answered bool) {
 	if instance.Probe == nil {
@@ -155,8 +155,9 @@ func (g *gate) service(name string) *service {
 	return g.services[name]
 }
 
-// inspect returns the current value of turns and, if another instance of one of the services is being disrupted, the
-// reason to wait. The result busy reports whether any step is working on another instance of these services.
+// inspect returns the number of stops of healthy replicas allowed so far and, if another replica of one of the services
+// is being disrupted, the reason to wait. The result busy reports whether any step is working on another replica of
+// these services.
 func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -172,8 +173,9 @@ func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool)
 	return g.turns, why, busy
 }
 
-// enter admits all outages of a step, or none. It returns the reason for a refusal, or reports that the surveys are
-// outdated because another outage was admitted after they began.
+// enter allows a step to stop either all of the service replicas that it interrupts, or none. It returns the reason for
+// a refusal, or reports that the probe results are outdated because another step has since been allowed to stop a
+// replica.
 func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -199,8 +201,8 @@ func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey
 	return "", false
 }
 
-// decide returns why the service cannot spare an instance, or "" if it can. The result holds reports whether the outage
-// stops an instance that may be healthy.
+// decide returns why the service cannot afford to lose a replica, or "" if it can. The result named holds is true if
+// the replica to be stopped may be healthy.
 func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
 	down := !found.downSince.IsZero()
 	if down && (found.expected || s.stopped[o.Instance.Name]) {
@@ -213,7 +215,7 @@ func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
 	return why == "", why
 }
 
-// shortage returns why too few of the other instances are healthy, or "" if enough are.
+// shortage returns why too few of the service's other replicas are healthy, or "" if enough are.
 func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
 	var missing []string
 	for _, other := range o.Others {
@@ -242,7 +244,7 @@ func (s *service) inProgress(instance string) bool {
 	return false
 }
 
-// leave records that a step has ended.
+// leave records that a step has ended and no longer interrupts any replicated service.
 func (g *gate) leave(n *node) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// replicas adds a step without a group on each of n hosts, so that only the gate orders them.
+// replicas adds an etcd step on each of n hosts. The steps have no disruption group, so only the health check of the
+// other members orders them.
 func (l *lab) replicas(n int, change plan.StepChange) {
 	probe := systemd.UnitActive{Name: "etcd"}
 	for i := range n {
@@ -40,11 +41,12 @@ func TestOutages(t *testing.T) {
 		name   string
 		n      int
 		change plan.StepChange
-		// down holds how long each host fails its probe until its step has run. If broken is true, hosts fail it
-		// afterwards.
+		// down holds how long each host fails its probe, unless its step has already run. If broken is true, every host
+		// fails its probe after its step.
 		down   map[string]time.Duration
 		broken bool
-		// most is the maximum number of concurrent steps, and refused is the number that fail with ErrUnsafe.
+		// most is the expected maximum number of concurrent steps, and refused is the expected number of steps that
+		// fail with ErrUnsafe.
 		most, done, refused int
 	}{
 		{name: "healthy members take turns", n: 3, change: disrupts, most: 1, done: 3},
@@ -87,7 +89,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// A member that crashed after the plan, and has no step to repair it, still counts against the quorum.
+// An etcd member that crashed after planning, and has no step to repair it, counts as down when the quorum is checked.
 func TestOutageIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -111,7 +113,7 @@ func TestOutageIsRefused(t *testing.T) {
 	})
 }
 
-// An instance that cannot be probed may be healthy, and may be what keeps the quorum.
+// An etcd member that cannot be probed must not be treated as down: it may be healthy and needed for the quorum.
 func TestUnknownHealthIsNotDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{check: func(s plan.StepID) (map[string]string, error) {

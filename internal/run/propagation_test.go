@@ -22,7 +22,8 @@ func failing(steps ...plan.StepID) func(context.Context, plan.StepID) error {
 	}
 }
 
-// A failure propagates through no-op steps and harmless steps, and stops every dependent step that could do harm.
+// A failure propagates through steps that have no changes or are harmless, and stops every dependent step that could do
+// harm.
 func TestFailurePropagates(t *testing.T) {
 	removal := etcdmember.Absent{Name: "m3"}
 	for name, c := range map[string]struct {
@@ -61,7 +62,7 @@ func TestFailurePropagates(t *testing.T) {
 	}
 }
 
-// A quorum counts only the steps whose own prerequisites succeeded.
+// A condition that needs two of three steps counts only the steps whose own prerequisites succeeded.
 func TestQuorumCountsCleanSteps(t *testing.T) {
 	for failed, skipped := range []int{0, 0, 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -82,7 +83,8 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 	}
 }
 
-// A condition may name a step that waits for it in turn. When its other steps fail, the run ends instead of hanging.
+// A step may need only one of two prerequisites, one of which depends on that step. If the independent prerequisite
+// fails, the run ends instead of hanging.
 func TestCycleAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{apply: failing(id("m1", "a"))}
@@ -98,7 +100,8 @@ func TestCycleAfterAFailure(t *testing.T) {
 	})
 }
 
-// A stall releases only the steps behind the refused one, and those keep their order.
+// When a disruption limit blocks a step for good, that step is skipped, and the harmless steps that depend on it still
+// run in order.
 func TestStallKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab

@@ -24,8 +24,8 @@ type Report struct {
 	Skipped int    `json:"skipped"`
 	// Failures holds the events of the hosts and steps that failed.
 	Failures []event.Event `json:"failures,omitempty"`
-	// Critical is the critical path: the chain of steps that determined the length of each round, in order, plus the
-	// phases between rounds and at both ends of the run.
+	// Critical is the critical path: the chain of steps that determined the length of each plan-and-apply round, in
+	// order, plus the time between rounds and at both ends of the run.
 	Critical []Spent `json:"critical,omitempty"`
 	// Slowest lists the resources that took longest, slowest first.
 	Slowest []Spent `json:"slowest,omitempty"`
@@ -36,9 +36,9 @@ type Spent struct {
 	Host     string `json:"host,omitempty"`
 	Step     string `json:"step"`
 	Resource string `json:"resource,omitempty"`
-	// Begin is the offset from the start of the run.
+	// Begin is the start time, as an offset from the start of the run.
 	Begin time.Duration `json:"begin"`
-	// Elapsed is the duration.
+	// Elapsed is the time that the phase, step or resource took.
 	Elapsed time.Duration `json:"elapsed"`
 	// Resources lists the resources of a step, slowest first.
 	Resources []Spent `json:"resources,omitempty"`

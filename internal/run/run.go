@@ -49,11 +49,11 @@ type Options struct {
 	Parallel int
 	// HealthyWithin is the timeout for a step's probes to pass. The default is 3 minutes.
 	HealthyWithin time.Duration
-	// HealthyFor is how long a previously healthy group member must stay healthy after a disruptive step before the
-	// step is done and the next member may be disrupted. The default is 12 seconds: the kubelet and systemd restart a
-	// crashed process after 10, and a crash-looping process looks healthy while it runs.
+	// HealthyFor is how long a previously healthy host must stay healthy after a disruptive step before the step is
+	// done and the next host in its group may be disrupted. The default is 12 seconds: the kubelet and systemd restart
+	// a crashed process after 10, and a crash-looping process looks healthy while it runs.
 	HealthyFor time.Duration
-	// Broken lists, by group, the members that failed in an earlier run. It comes from Result.Broken.
+	// Broken lists, by disruption group, the hosts that failed in an earlier run. It comes from Result.Broken.
 	Broken map[string][]string
 	// RemediateAfter is how long a resource.Remediable probe may fail before its remediation is applied. The default is
 	// 75 seconds: when the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have
@@ -75,7 +75,7 @@ type Failure struct {
 
 // Result is the outcome of a run.
 type Result struct {
-	// Done is the number of steps that made a change, or waited for something that is now healthy.
+	// Done is the number of steps that made a change, or that waited successfully for a failing probe to pass.
 	Done int
 	// Failed lists the steps that failed or could not be attempted, in the order of failure. It omits the steps of
 	// hosts that the plan already reports as unreachable or blocked.
@@ -85,8 +85,8 @@ type Result struct {
 	Skipped []Failure
 	// Interrupted reports whether steps remain because the run was interrupted.
 	Interrupted bool
-	// Broken lists, by group name, the members that did not recover from a disruption in this run or an earlier one.
-	// They stop the rollout to the rest of their group.
+	// Broken lists, by disruption group, the hosts that did not recover from a disruption in this run or an earlier
+	// one. These failures stop the rollout to the rest of the group.
 	Broken map[string][]string
 }
 
@@ -96,7 +96,7 @@ type state int
 const (
 	idle state = iota // the step has no changes, but its prerequisites have not finished
 	waiting
-	ready // the step's conditions hold
+	ready // the step's prerequisites are met
 	running
 	done
 	failed
@@ -107,35 +107,37 @@ type node struct {
 	plan.Step
 	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
-	slots  []*group // the groups in which the step holds a disruption slot
+	slots  []*group // groups whose limit of disrupted hosts this step counts against
 	state  state
 	err    error
-	// taint is a failure among the indirect prerequisites of a step that is done, or that may run despite the failure.
+	// taint is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run, despite
+	// that failure.
 	taint *becauseError
-	// until is the step named by Step.Until. The list affects holds that step and those named by Step.Affects.
+	// until is the step that ends the disruption which this step starts (Step.Until). The field affects lists that step
+	// and the steps whose services this step interrupts (Step.Affects).
 	until   *node
 	affects []*node
-	// uncordons reports whether the step ends the disruption of a drain.
+	// uncordons reports whether the step ends the disruption that a drain started.
 	uncordons bool
-	// admitted reports whether the gate let the step start.
+	// admitted reports whether the step passed the check that it leaves enough healthy replicas of each service.
 	admitted bool
-	// reportedByPlan is true if the plan already reported this failure for the whole host.
+	// reportedByPlan is true if the step failed because the plan already reports its host as unreachable or blocked.
 	reportedByPlan bool
-	// applied holds the resources that the step has changed, and progressed reports whether a new one was added since
-	// the connection was last lost. Only the step's goroutine uses them while it runs.
+	// applied holds the resources that the step has changed. progressed reports whether that set has grown since the
+	// connection was last lost. While the step runs, only its goroutine uses these fields.
 	applied    map[resource.ID]bool
 	progressed bool
 	// cancel aborts the step while it runs.
 	cancel context.CancelCauseFunc
-	// disrupts reports whether the step disrupts a group member that was healthy before.
+	// disrupts reports whether the step disrupts a host or service replica that was healthy before.
 	disrupts bool
 	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
 	healthy bool
-	// after names the prerequisite that finished last.
+	// after names the prerequisite step that finished last.
 	after  string
 	needs  []need
-	blocks []*node // steps whose conditions name this step
-	// ends lists finished steps that keep their disruption slots until this step has ended.
+	blocks []*node // steps that have this step as a prerequisite
+	// ends lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
 	ends []*node
 }
 
@@ -157,7 +159,8 @@ type execution struct {
 	updates  chan stepUpdate
 	stopping bool
 
-	// connecting is canceled when the run is interrupted, which aborts any wait for a connection or a lock.
+	// The context in this field is canceled when the run is interrupted, which aborts any wait for a connection or a
+	// lock.
 	connecting     context.Context
 	stopConnecting context.CancelFunc
 	goroutines     sync.WaitGroup
@@ -173,7 +176,7 @@ type stepUpdate struct {
 	err  error
 	// lost means that the step is still running, but its host is unreachable at the moment.
 	lost bool
-	// healthy and unhealthy mean that the step is still running, and its host has just become healthy or unhealthy.
+	// The flags healthy and unhealthy mean that the step is still running, and that its host's health has just changed.
 	healthy, unhealthy bool
 }
 
@@ -264,7 +267,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	for host := range p.Missing {
 		e.markUnreachable(host)
 	}
-	left := map[string]bool{} // group members that have work left
+	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
@@ -286,8 +289,8 @@ func newExecution(p *plan.Plan, o Options) *execution {
 				n.affects = append(n.affects, other)
 			}
 		}
-		// A node that a user or an earlier run already drained still needs a disruption slot, because the steps after
-		// the drain disrupt it.
+		// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
+		// hosts, because the steps after the drain disrupt it.
 		if n.until = e.nodes[n.Until]; n.until != nil {
 			n.until.uncordons = true
 			if n.state == idle && n.until.state == waiting {
@@ -302,7 +305,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	return e
 }
 
-// markUnreachable records that a host is unreachable, so that none of its groups relies on it.
+// markUnreachable records that a host is unreachable, so that no disruption group counts it as available.
 func (e *execution) markUnreachable(host string) {
 	for _, g := range e.groups {
 		g.markUnhealthy(host, reasonUnreachable)
@@ -321,7 +324,7 @@ func (e *execution) run(ctx context.Context) error {
 	interrupt := e.o.Interrupt
 	active := 0
 	changed := true            // whether anything changed since the last call of Options.Waits
-	var again <-chan time.Time // fires when Options.Waits may be called again
+	var again <-chan time.Time // fires when the rate limit allows the next call of Options.Waits
 	e.hosts = map[string]Host{}
 	e.connecting, e.stopConnecting = context.WithCancel(ctx)
 	defer e.goroutines.Wait()
@@ -394,16 +397,16 @@ func (e *execution) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// resolveStall handles the case that no step is running and the groups refuse all ready steps. It drops the leader-last
-// order or, failing that, skips the refused steps. Repairs queued behind them may then proceed, and the next round
-// retries the refused steps. It reports whether anything changed.
+// resolveStall handles the case that no step is running and disruption limits block all ready steps. It first stops
+// holding back the etcd leader's restart; if that is not the cause, it skips the blocked steps. Repairs queued behind
+// those steps may then proceed, and the next round retries the skipped steps. It reports whether anything changed.
 func (e *execution) resolveStall() bool {
 	if e.leader.drop() {
 		return true
 	}
 	refused := e.ready
 	e.ready = nil
-	reasons := make([]string, len(refused)) // collected before skipping a step releases its slot
+	reasons := make([]string, len(refused)) // collected first, because skipping a step changes the reasons
 	for i, n := range refused {
 		reasons[i] = e.refusal(n)
 	}
@@ -413,8 +416,9 @@ func (e *execution) resolveStall() bool {
 	return len(refused) > 0 || e.breakCycle()
 }
 
-// breakCycle skips a step that waits in a cycle, and reports whether there was one. A condition that needs only some of
-// its steps may name a step that waits for it in turn; once the others have failed, that step can never start.
+// breakCycle skips a step that waits in a dependency cycle, and reports whether it found such a step. A step that needs
+// only some of its prerequisites may list one that depends on the step itself. If the remaining prerequisites fail,
+// neither step can ever start.
 func (e *execution) breakCycle() bool {
 	for _, n := range e.order {
 		if n.state != waiting && n.state != idle {
@@ -455,7 +459,7 @@ func (e *execution) interrupted() {
 	defer e.mu.Unlock()
 	for name, h := range e.hosts {
 		if active[name] {
-			e.goroutines.Go(h.Finish) // may block for a long time if the host is unreachable
+			e.goroutines.Go(h.Finish) // Finish may block for a long time if the host is unreachable
 		}
 	}
 }
@@ -468,8 +472,8 @@ func (e *execution) event(v event.Event) {
 	e.o.Events(v)
 }
 
-// becauseError is the error of a skipped step. It refers to the prerequisite that failed, and whose error was already
-// reported, or that was skipped itself.
+// becauseError is the error of a skipped step. It refers to the prerequisite step that caused the skip: either a failed
+// step, whose error was already reported, or another skipped step.
 type becauseError struct{ failed *node }
 
 func (b *becauseError) Error() string {
@@ -555,8 +559,8 @@ func (e *execution) fail(n *node, err error) {
 	e.releaseHeldSlots(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})
 	if errors.Is(err, ErrUnknown) {
-		// Nothing was attempted, so the step counts as skipped. Whatever did not respond usually does once the other
-		// steps are done, and the next plan can then observe it.
+		// Nothing was attempted, so the step counts as skipped. A service that did not answer during planning usually
+		// does once the other steps are done, and the next plan can then observe the resource.
 		e.event(event.Event{Kind: event.StepSkipped, Host: n.Host, Step: n.Name, Message: err.Error()})
 	} else {
 		e.event(event.Event{Kind: event.StepFailed, Host: n.Host, Step: n.Name, Error: err.Error()})

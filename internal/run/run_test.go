@@ -31,7 +31,7 @@ type lab struct {
 	blocked []plan.Finding
 	options run.Options
 
-	// apply implements a step. If it is nil, each step takes one second.
+	// apply is called to execute each step. If it is nil, each step takes one second.
 	apply func(ctx context.Context, step plan.StepID) error
 	// partly, if not nil, returns a resource that a step changes before it fails.
 	partly func() resource.ID
@@ -69,7 +69,7 @@ var (
 		Changes: []resource.Change{{What: "present"}}}}}
 	disrupts = plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Update,
 		Changes: []resource.Change{{What: "restart", Disturbs: true}}}}}
-	// repairs is a disruptive change on a member that is already unhealthy.
+	// repairs is a disruptive change on a host that is already unhealthy.
 	repairs = plan.StepChange{Changes: disrupts.Changes,
 		Unhealthy: []plan.Remark{{Resource: file, Text: "it fell over"}}}
 )
@@ -87,7 +87,8 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	p := &plan.Plan{Steps: l.changes, Graph: l.steps, Groups: l.groups, Missing: l.missing, Problems: l.blocked,
 		Hosts: slices.Sorted(maps.Keys(hosts))}
 	o := l.options
-	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond) // tests that need a longer time set it themselves
+	// tests that need a longer healthy period set it themselves
+	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond)
 	o.Host = func(ctx context.Context, name string) (run.Host, error) {
 		if l.waits == name {
 			<-ctx.Done()
@@ -355,7 +356,7 @@ func TestNotBegun(t *testing.T) {
 		checkLines(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
 			"m3 unknown: file /a: current state is unknown: input/output error")
-		// a step with an unknown resource is reported as skipped
+		// A step with a resource that could not be observed emits a skipped event, not a failed event.
 		checkLines(t, "StepFailed events", l.failed, "m3 blocked")
 		checkLines(t, "skipped", failures(r.Skipped),
 			"m3 b: m1 is unreachable: no route to host", "m3 c: m2 is blocked: its clock is off")
@@ -451,8 +452,8 @@ func TestLocksLost(t *testing.T) {
 	})
 }
 
-// TestHeldBack checks that when a group stops its rollout, the dependents of an untouched member report that reason
-// instead of a failure.
+// TestHeldBack checks that when a failure stops a rollout, steps that depend on a host which was never touched report
+// the stopped rollout as their reason, not a failure of that host.
 func TestHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -486,7 +487,7 @@ func TestNothingIsDoneWhereTheClusterIsBlocked(t *testing.T) {
 	})
 }
 
-// members adds a group of n hosts, each with one step that has work.
+// members adds a disruption group of n hosts, each with one step that has work.
 func (l *lab) members(n int, g plan.Group, change func(i int) plan.StepChange) {
 	g.Name = "members"
 	for i := range n {
@@ -516,7 +517,8 @@ func TestGroups(t *testing.T) {
 		change func(int) plan.StepChange
 		apply  func(context.Context, plan.StepID) error
 		gone   string // a host that is unreachable from the start
-		// The expected duration, maximum number of concurrent members, and numbers of done, failed and skipped steps.
+		// The expected duration, maximum number of hosts worked on at once, and numbers of done, failed and skipped
+		// steps.
 		seconds, most, done, failed, skipped int
 		why                                  string // expected error of the last skipped step
 	}{
@@ -578,7 +580,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestHealthyForAWhile checks that members must stay healthy after a disruption. A process that crashes soon after it
+// TestHealthyForAWhile checks that hosts must stay healthy after a disruption. A process that crashes soon after it
 // starts and is restarted 10 s later must not count as healthy while it happens to run.
 func TestHealthyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -629,8 +631,8 @@ func TestHealthyForAWhile(t *testing.T) {
 	})
 }
 
-// TestStepsOfOneHostFollow runs two steps on each of two hosts. A host's second step starts as soon as it is healthy,
-// but the other host waits until it has stayed healthy.
+// TestStepsOfOneHostFollow runs two steps on each of two hosts. A host's second step starts as soon as that host is
+// healthy, but the second host waits until the first has stayed healthy for a while.
 func TestStepsOfOneHostFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{
@@ -656,8 +658,8 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 	})
 }
 
-// TestNoLongerHealthy checks that the next step on a host does not start if the host was only briefly healthy, and that
-// it never starts early after a Steady step.
+// TestNoLongerHealthy checks that the next step on a host does not start if the host was only briefly healthy. After a
+// step with the Steady flag, the next step always waits for the full healthy period.
 func TestNoLongerHealthy(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -702,8 +704,8 @@ func TestNoLongerHealthy(t *testing.T) {
 	}
 }
 
-// TestMostly checks that a Mostly condition waits for all its steps, and tolerates the failure of a tenth of them,
-// rounded up.
+// TestMostly checks that a condition with the Mostly flag waits for all its steps, and tolerates the failure of a tenth
+// of them, rounded up.
 func TestMostly(t *testing.T) {
 	for _, c := range []struct{ hosts, fail, begins int }{{2, 0, 7}, {2, 1, 7}, {2, 2, -1}, {10, 1, 7}, {10, 2, -1},
 		{11, 2, 7}, {11, 3, -1}} {
@@ -733,13 +735,13 @@ func TestMostly(t *testing.T) {
 	}
 }
 
-// TestBrokenBefore covers a member that a change has already broken, according to an earlier run or to the plan, while
-// other members have yet to get that change.
+// TestBrokenBefore covers a host that a change has already broken, according to an earlier run or to the plan, while
+// other hosts in its group have yet to get that change.
 func TestBrokenBefore(t *testing.T) {
 	inPlace := plan.StepChange{Unhealthy: repairs.Unhealthy}
 	for _, c := range []struct {
 		name    string
-		first   plan.StepChange // the work on m1
+		first   plan.StepChange // the planned change on host m1
 		broken  bool            // m1 failed in an earlier run
 		missing bool            // m1 is unreachable
 		fails   bool            // m1 does not become healthy
@@ -782,8 +784,8 @@ func TestBrokenBefore(t *testing.T) {
 	}
 }
 
-// TestBrokenElsewhere covers a host in another group that has a step's changes and is unhealthy. It stops the rollout
-// only if it was healthy before a run disrupted it.
+// TestBrokenElsewhere covers a host in another disruption group that has a step's changes and is unhealthy. That host
+// stops the rollout only if it was healthy before a run disrupted it.
 func TestBrokenElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -827,8 +829,8 @@ func TestBrokenElsewhere(t *testing.T) {
 	}
 }
 
-// TestFirstOfAllGroups checks that a change for two groups has a single canary: if it breaks that host, no other host
-// gets it.
+// TestFirstOfAllGroups checks that a change for two groups of hosts has a single canary host: if the change breaks that
+// host, no other host gets the change.
 func TestFirstOfAllGroups(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -863,7 +865,8 @@ func TestFirstOfAllGroups(t *testing.T) {
 	}
 }
 
-// TestMemberWithTwoSteps checks that a member with concurrent disruptive steps holds its slot until all of them end.
+// TestMemberWithTwoSteps checks that a host with concurrent disruptive steps counts as disrupted until all of those
+// steps end.
 func TestMemberWithTwoSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -886,8 +889,8 @@ func TestMemberWithTwoSteps(t *testing.T) {
 	})
 }
 
-// TestLostMemberIsNotCountedOn checks that a group stops relying on a member that becomes unreachable during an
-// ungrouped step.
+// TestLostMemberIsNotCountedOn checks that a disruption group stops counting a host as available if the host becomes
+// unreachable during a step that belongs to no group.
 func TestLostMemberIsNotCountedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -1080,7 +1083,7 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 		if err != nil || !r.Interrupted || len(r.Failed)+len(r.Skipped) > 0 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		// m4's step has already finished.
+		// Host m4 is not told to finish, because its step has already ended.
 		if !maps.Equal(told, map[string]int{"m1": 5, "m2": 5, "m3": 5}) || int(time.Since(l.start).Seconds()) != 25 {
 			t.Errorf("after %v, Finish was called at %v", time.Since(l.start), told)
 		}
@@ -1092,9 +1095,9 @@ func TestCure(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		healthyAt time.Duration // time until the probe passes by itself
-		cured     bool          // whether the remediation fixes it
+		cured     bool          // whether the remediation makes the probe pass
 		begins    int
-		ends      int // seconds after the start
+		ends      int // expected end of the run, in seconds after the start
 		failed    string
 	}{
 		{"recovers by itself", 70 * time.Second, false, 1, 70, ""},

@@ -2,8 +2,9 @@ package run
 
 import "slices"
 
-// next removes a step that may start from the ready list and gives it its disruption slots. It returns nil if there is
-// none. It prefers drains left over from an earlier run, then steps that need no slot, then steps on unhealthy hosts.
+// next takes a step that may start from the ready list, and counts it against its groups' limits of disrupted hosts. It
+// returns nil if no step may start. It prefers drains left over from an earlier run, then steps that disrupt no
+// additional host, then steps on unhealthy hosts.
 func (e *execution) next() *node {
 	anyStep := func(*node) bool { return true }
 	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, anyStep} {
@@ -22,10 +23,12 @@ func (e *execution) next() *node {
 	return nil
 }
 
-// resumed reports whether a step only has to take the disruption slot, because its node is drained already.
+// resumed reports whether a step is the drain of a node that is drained already. Such a step only counts the node as
+// disrupted.
 func (n *node) resumed() bool { return n.change == nil }
 
-// disruptive reports whether a step needs a slot. A drain always does, for the steps that follow it.
+// disruptive reports whether a step counts against the limit of concurrently disrupted hosts. A drain always does, on
+// behalf of the steps that follow it.
 func (n *node) disruptive() bool { return n.until != nil || n.change.Disturbs() }
 
 // down reports whether the plan found the step's own service down, and the step has not succeeded since.
@@ -33,19 +36,20 @@ func (n *node) down() bool { return n.change != nil && n.change.Repairs() && n.s
 
 func (n *node) onUnhealthyHost() bool { return len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member()) }
 
-// repairs reports whether a step restarts something that is down. Such a step needs no slot. An unrelated failure on
-// the same host does not count: a broken scheduler is no reason to restart a healthy etcd member out of turn.
+// repairs reports whether a step restarts a service that is down. Such a step is exempt from the limit of disrupted
+// hosts. An unrelated failure on the same host does not count: a broken scheduler is no reason to restart a healthy
+// etcd member out of turn.
 func (n *node) repairs() bool {
 	return n.onUnhealthyHost() && (n.down() || slices.ContainsFunc(n.affects, (*node).down))
 }
 
-// free reports whether a step needs no new slot in any group.
+// free reports whether a step can run without raising the number of disrupted hosts in any group.
 func (n *node) free() bool {
 	return !n.disruptive() || n.repairs() ||
 		!slices.ContainsFunc(n.groups, func(g *group) bool { return !g.holdsSlot(n.Member()) })
 }
 
-// refusal returns why a step's groups do not let it start now, or "" if they do.
+// refusal returns why the limits of a step's disruption groups keep it from starting now, or "" if it may start.
 func (e *execution) refusal(n *node) string {
 	if !n.disruptive() {
 		return ""
@@ -61,13 +65,13 @@ func (e *execution) refusal(n *node) string {
 func (e *execution) refusalBy(g *group, n *node) string {
 	host := n.Member()
 	switch {
-	case g.holdsSlot(host) && len(n.Restores) > 0: // another member may have been lost during the drain
+	case g.holdsSlot(host) && len(n.Restores) > 0: // another host may have been lost during the drain
 		return g.tooFew(host)
 	case g.holdsSlot(host), n.repairs():
 		return ""
 	}
-	// The group does not rely on an unhealthy host, whose repair may depend on this step, so MinHealthy does not apply.
-	// A drain is the exception, because it repairs nothing.
+	// Disrupting a host that is already unhealthy costs its group nothing, and this step may be needed to repair it, so
+	// the minimum number of healthy hosts does not apply. A drain is the exception, because it repairs nothing.
 	counted := g.isHealthy(host) || n.until != nil
 	why := g.refusal(host, n.trial(), counted)
 	if why == "" && g.Name == n.Group && g.isHealthy(host) && e.leader.waits(n) {
@@ -76,7 +80,7 @@ func (e *execution) refusalBy(g *group, n *node) string {
 	return why
 }
 
-// takeSlots records that a disruptive step starts.
+// takeSlots records that a disruptive step starts, and counts its host against its groups' limits of disrupted hosts.
 func (n *node) takeSlots() {
 	repairs := n.repairs()
 	for _, g := range n.groups {
@@ -97,7 +101,7 @@ func (n *node) releaseSlots(healthy bool) {
 	n.slots = nil
 }
 
-// returnSlots undoes takeSlots for a step that changed nothing.
+// returnSlots stops counting a host as disrupted, without recording an outcome, for a step that changed nothing.
 func (n *node) returnSlots() {
 	for _, g := range n.slots {
 		g.release(n.Member(), n.trial())
@@ -110,7 +114,8 @@ func (n *node) returnSlots() {
 	n.slots = nil
 }
 
-// releaseHeldSlots releases the slots of finished steps whose disruption lasts until n has ended.
+// releaseHeldSlots ends the disruptions, such as drains, that earlier steps started and that last until step n has
+// ended.
 func (e *execution) releaseHeldSlots(n *node, success bool) {
 	for _, before := range n.ends {
 		before.releaseSlots(success)

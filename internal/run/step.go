@@ -92,7 +92,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 	e.hosts[n.Host] = h
 	e.mu.Unlock()
 	select {
-	case <-e.o.Interrupt: // this step was not yet running when the others were asked to finish
+	case <-e.o.Interrupt: // this step started too late to receive the interrupt's Finish call
 		return errInterrupted
 	default:
 	}

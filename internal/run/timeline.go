@@ -16,9 +16,10 @@ type Timeline struct {
 	Outcome, Error string
 	// Hosts lists the hosts in the order of their first event.
 	Hosts []*HostTimeline
-	// Rounds holds the start of each round.
+	// Rounds holds the start time of each plan-and-apply round.
 	Rounds []time.Duration
-	// Phases holds the spans that belong to no host: the time before each round and after the last one.
+	// Phases holds the periods that belong to no host: the time before each plan-and-apply round and after the last
+	// round.
 	Phases []*Span
 	// Locks holds the periods spent waiting for locks held by other runs.
 	Locks []Pause
@@ -48,14 +49,14 @@ type HostTimeline struct {
 	Skipped []event.Event
 
 	running int           // number of running steps
-	since   time.Duration // when the latest step ended
+	since   time.Duration // time at which the host's latest step ended
 }
 
-// State is the outcome of a span.
+// State is the outcome of a step, a connection attempt or a phase of the run.
 type State int
 
-// The states of a span. A span is Unfinished if the journal does not record its end, because the run was interrupted or
-// killed.
+// The possible outcomes of a period in the timeline. Unfinished means that the journal does not record the end, because
+// the run was interrupted or killed.
 const (
 	Unfinished State = iota
 	Done
@@ -64,11 +65,12 @@ const (
 
 // Span is a step, a connection attempt or a phase of the run.
 type Span struct {
-	// Spent holds the timing. Here, a step's resources are in the order in which they finished.
+	// Spent holds the start time and duration. Unlike in a Report, a step's resources are listed in the order in which
+	// they finished.
 	Spent
 	State State
 	Error string
-	// After names the prerequisite that finished last, as "host step".
+	// After names the prerequisite step that finished last, as a host name and a step name separated by a space.
 	After string
 	// SlotWait is the delay between the step becoming ready and starting. It is caused by the limits on disrupted hosts
 	// and on parallel steps.
@@ -83,7 +85,7 @@ type Span struct {
 	Critical int
 
 	waiting bool  // whether the last element of Waits is still open
-	before  *Span // the span in the same round that this one waited for last
+	before  *Span // the step in the same round that this step waited for last
 }
 
 // End returns the time at which the span ended.
@@ -110,7 +112,7 @@ type Idle struct {
 }
 
 // startLatency is the longest normal delay between a step's prerequisites finishing and the step starting. A longer
-// delay means that the step waited for a disruption slot.
+// delay means that the limit on disrupted hosts or on parallel steps held the step back.
 const startLatency = 100 * time.Millisecond
 
 // MakeTimeline builds the timeline of a run from its events.
@@ -140,12 +142,12 @@ type timelineBuilder struct {
 	current    *round
 }
 
-// round holds the spans of the current round.
+// round holds the timing of the steps in the current plan-and-apply round.
 type round struct {
 	begin  time.Duration
-	steps  map[string]*Span // by host and step name
+	steps  map[string]*Span // the round's steps, by host and step name
 	latest *Span            // the step that ended last
-	end    time.Duration    // the end of latest, or the start of the round
+	end    time.Duration    // when the last step ended, or the round's start if no step has ended
 }
 
 func newRound(begin time.Duration) *round {
@@ -258,8 +260,8 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 	h.Connected = true
 }
 
-// lockWaiting records a wait for a lock. The wait belongs to the run until it holds its locks, and to the host's
-// running steps after that.
+// lockWaiting records a wait for a lock. Until the run has acquired its locks, the wait is attributed to the run as a
+// whole; afterwards, to the steps running on that host.
 func (g *timelineBuilder) lockWaiting(v event.Event, at time.Duration) {
 	if g.locked {
 		for _, s := range g.host(v.Host).Steps {
@@ -290,7 +292,7 @@ func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
 		could = s.before.End()
 	}
 	if at-could >= startLatency {
-		// The step was ready earlier, and started when another step released a slot.
+		// The step was ready earlier, but a concurrency limit held it back until another step ended.
 		s.SlotWait, s.before = at-could, g.current.latest
 	}
 	h := g.host(v.Host)
@@ -333,7 +335,8 @@ func (g *timelineBuilder) endRound(at time.Duration) {
 	g.phase(what, at) // planning is always on the critical path
 }
 
-// phase records a phase that lasted from the end of the last step, or the start of the run, until at.
+// phase records a period without steps, such as planning. It lasts from the end of the last step, or the start of the
+// run, until the given time.
 func (g *timelineBuilder) phase(what string, at time.Duration) {
 	s := &Span{Spent: Spent{Step: what, Begin: g.current.end, Elapsed: at - g.current.end}, State: Done}
 	g.Phases, g.Critical = append(g.Phases, s), append(g.Critical, s)

@@ -46,7 +46,8 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 	}
 }
 
-// A node that a user drained must not hold the slot that its own prerequisites need.
+// A node that a user drained must not use up the limit of disrupted hosts while the steps that it waits for still have
+// to disrupt other hosts.
 func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}

@@ -11,15 +11,16 @@ import (
 type Wait struct {
 	// Step is the host's first remaining step.
 	Step plan.StepID
-	// For is the name of the condition that the step waits for, or Slot.
+	// For names the prerequisite that the step waits for, or is the constant Slot if only a concurrency limit or an
+	// interrupt holds it back.
 	For string
-	// Of lists the condition's steps that have not finished yet.
+	// Of lists the unfinished steps that the waiting step depends on.
 	Of []plan.StepID
-	// Why explains why the step cannot get a slot.
+	// Why explains why the step may not start although its prerequisites are met, or that the run was interrupted.
 	Why string
 }
 
-// Slot is the value of Wait.For for a step whose conditions hold, but which may not start yet.
+// Slot is the value of Wait.For for a step whose prerequisites are met, but which may not start yet.
 const Slot = "a slot"
 
 // waitsEvery is the minimum interval between calls of Options.Waits.

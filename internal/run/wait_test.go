@@ -12,7 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestWaits covers hosts that wait for a condition, for a disruption slot, and for the limit on parallel steps.
+// TestWaits covers hosts that wait for a prerequisite, for the limit on disrupted hosts, and for the limit on parallel
+// steps.
 func TestWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -27,11 +28,11 @@ func TestWaits(t *testing.T) {
 		members := plan.Group{Name: "members", Members: []string{"m2", "m3"}, AtOnce: 1}
 		l.groups = append(l.groups, members)
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
-		// Not reported, because m1 has a running step.
+		// This step is not reported as waiting, because host m1 has a running step.
 		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
 		l.step(plan.Step{StepID: id("m2", "a"), Group: "members"}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "a"), Group: "members"}, disrupts)
-		// not m3's first remaining step
+		// This step is not reported as waiting, because only a host's first remaining step is.
 		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m3", "a"))}, adds)
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
 		l.step(plan.Step{StepID: id("m5", "a"),
@@ -45,7 +46,7 @@ func TestWaits(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		checkLines(t, "told", told,
-			// m1 a and m4 a have started, because steps that disrupt nothing go first.
+			// Step a has started on hosts m1 and m4, because steps that disrupt nothing go first.
 			"0: m2 a for a slot [] the limit of 2 parallel steps is reached; m3 a for a slot [] the limit of 2 "+
 				"parallel steps is reached; m5 a for one [m1 a m2 a]",
 			"2: m2 a for a slot [] the limit of 2 parallel steps is reached; m3 a for a slot [] the limit of 2 "+

@@ -194,7 +194,7 @@ func copySysctls(from, to, top string) error {
 		}
 		value, err := os.ReadFile(path)
 		if err != nil {
-			value = nil // write-only, such as vm/drop_caches, or unreadable in a container
+			value = nil // the sysctl is write-only (vm/drop_caches) or unreadable in a container
 		}
 		if err := os.WriteFile(target, value, 0o600); err != nil {
 			return err
@@ -230,7 +230,7 @@ func hideHostKernel() error {
 		"/proc/sysrq-trigger": "",
 	} {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			continue // not supported by this kernel
+			continue // this kernel does not have the file
 		}
 		file := filepath.Join(dir, filepath.Base(path))
 		if err := os.WriteFile(file, []byte(content), 0o444); err != nil {
