@@ -36,8 +36,8 @@ func withInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 	return &whole
 }
 
-// recordedAddresses returns the internal addresses that the inventory records for h. It returns nil unless the recorded
-// name and SSH address both match the cluster file.
+// recordedAddresses returns the internal addresses of h from the inventory, the host list stored on control planes. It
+// returns nil unless the stored name and SSH address both match the cluster file.
 func recordedAddresses(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if hosts[name].Inventory == nil {
@@ -122,7 +122,8 @@ func newAddressOwners(c *cluster.Cluster, hosts map[string]facts.Host,
 
 // allow reports whether a host may take an address that it did not have before.
 func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
-	// A zone may be any text, including line breaks. An IPv4-mapped address would pass the checks for its IPv4 form.
+	// Reject IPv6 zones, which may be any text including line breaks, and IPv4-mapped addresses, which would bypass the
+	// checks for their IPv4 form.
 	if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() {
 		return false
 	}

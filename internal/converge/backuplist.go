@@ -22,7 +22,7 @@ const Newest = "newest"
 // KeptBackup describes a backup and the places that store it.
 type KeptBackup struct {
 	backup.Info
-	// Verdict is the result of verifying its metadata.
+	// Verdict is the result of verifying the signature of the backup's metadata.
 	Verdict backup.Verdict `json:"verification"`
 	// Hosts names the control planes that have a local copy. Stores names the backup stores of the cluster file that
 	// have a copy.
@@ -155,7 +155,8 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 			k.Test = c.Test
 		}
 	}
-	// A signed backup sets trust.Signing, so this order puts the selectable backups first.
+	// Once a signed backup exists, unsigned backups cannot be chosen as "newest", so this order puts the eligible
+	// backups first.
 	slices.SortStableFunc(all, func(a, b KeptBackup) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), backup.Newer(a.Info, b.Info))
 	})
@@ -187,8 +188,8 @@ func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.K
 	return KeptBackup{}, fmt.Errorf("backup %s not found; \"kubewright backup list\" shows the available backups", name)
 }
 
-// newestBackup selects the newest backup from a non-empty result of mergeBackups. The warning names a backup that
-// claims to be newer and was skipped.
+// newestBackup selects the newest backup from a non-empty list sorted by mergeBackups. The warning names a backup that
+// claims to be newer but was skipped because it has no valid signature.
 func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err error) {
 	newest = all[0]
 	if !newest.selectable() {

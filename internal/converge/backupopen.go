@@ -54,7 +54,8 @@ func withTunnel(ctx context.Context, client *agent.Client, opened agent.OpenBack
 			if err != nil {
 				return
 			}
-			tunnels.Go(func() { _ = client.Tunnel(ctx, opened.Server, c) }) // the client sees the connection close
+			// on error, the local client sees its connection close
+			tunnels.Go(func() { _ = client.Tunnel(ctx, opened.Server, c) })
 		}
 	})
 	err = errors.Join(use(kubeconfig), l.Close())

@@ -34,7 +34,8 @@ func TestOpenedKubeconfigIsBuiltLocally(t *testing.T) {
 	want := api.NewAuthInfo()
 	want.ClientCertificateData, want.ClientKeyData = hostile, hostile
 	got := config.AuthInfos["past"]
-	got.ImpersonateUserExtra = want.ImpersonateUserExtra // empty, but not nil
+	// the map is empty but not nil, which DeepEqual distinguishes
+	got.ImpersonateUserExtra = want.ImpersonateUserExtra
 	if len(config.AuthInfos) != 1 || !reflect.DeepEqual(got, want) {
 		t.Fatalf("the user is %#v, want only a certificate and a key", got)
 	}

@@ -93,8 +93,8 @@ func (s *Session) backupSource(k KeptBackup) (hosts []string, store string) {
 	return s.reachableControlPlanes(), k.Stores[0]
 }
 
-// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy. It
-// calls to before each attempt to obtain a new writer.
+// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy.
+// Before each attempt it obtains a new writer from the function "to".
 func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Writer, error)) error {
 	var failed []error
 	attempt := func(from string, get func(io.Writer) error) bool {

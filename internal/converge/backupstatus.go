@@ -39,7 +39,7 @@ func (v *statusData) backups() *BackupsStatus {
 		if found.Signer != "" {
 			trust.Signers = []backup.Signer{found.Signer}
 		}
-		for _, b := range found.Backups { // only those that "restore newest" would use
+		for _, b := range found.Backups { // count only backups that "restore newest" would accept
 			if trust.Selectable(trust.Verify(b)) {
 				all = append(all, b)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// blobs serves the content that agents request by digest: the files in steps, registered workstation files, and
-// whatever the fallback source provides.
+// blobs serves the content that host agents request by digest: files embedded in plan steps, registered workstation
+// files, and content from a fallback source.
 type blobs struct {
 	fallback agent.Blobs
 

@@ -17,7 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// diagnosis combines a status with the survey results. It has no side effects.
+// diagnosis determines the likely causes of failures from the cluster status and the preflight measurements. It has no
+// side effects.
 func (v *surveyResult) diagnosis(s Status) Diagnosis {
 	d := Diagnosis{
 		Cluster: s.Cluster, Time: s.Time, Healthy: s.Healthy, Causes: []Cause{}, Unexplained: []plan.Finding{},
@@ -64,15 +65,15 @@ var kernelLog = kernel.LogReport{Hours: kernelHours}
 
 // A rule detects one known cause of cluster failures.
 type rule struct {
-	// name is the stable identifier in JSON output. title is shown to users instead if the name is not the term they
-	// would search for.
+	// name is the rule's stable identifier in JSON output. title, if set, is shown to users instead, because it is the
+	// term they would search for.
 	name, title, remedy string
 	// symptoms matches error text from other programs that this cause produces and few others do. It may be nil.
 	symptoms *regexp.Regexp
 	evidence func(*Diagnosis) []plan.Finding
 }
 
-// rules returns all rules, root causes first: an earlier cause can lead to later ones.
+// rules returns all diagnosis rules, root causes first: an earlier cause can lead to later ones.
 func rules() []rule {
 	re := regexp.MustCompile
 	return []rule{
@@ -241,15 +242,15 @@ func cannotApply(kind plan.Kind) func(*Diagnosis) []plan.Finding {
 	return checksMatching(func(c Check) bool { return c.Name == checkPossible && c.Outcome == Fail && c.Kind == kind })
 }
 
-// onHosts restricts evidence to findings about a host.
+// onHosts wraps an evidence function so that it returns only findings about a specific host.
 func onHosts(of func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		return slices.DeleteFunc(of(d), func(f plan.Finding) bool { return f.Host == "" })
 	}
 }
 
-// statusErrors selects the errors in the status that have the given kind or whose message matches words, a pattern for
-// the output of other programs. If words is nil, only the kind counts.
+// statusErrors selects the errors in the cluster status that have the given kind, or whose message matches the pattern
+// "words" (error text of other programs). If the pattern is nil, only the kind counts.
 func statusErrors(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
@@ -280,7 +281,7 @@ func kernelErrors(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
 	}
 }
 
-// drifted selects the configuration drift whose kind matches.
+// drifted selects the differences from the cluster file whose kind satisfies the given predicate.
 func drifted(is func(plan.Kind) bool) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding

@@ -76,8 +76,8 @@ func (s *Session) Certificates(ctx context.Context, host string) (CertificateLis
 	return list, nil
 }
 
-// KnownKeys is like Keys, but fails unless a reachable control plane has keys. A key that the cluster does not use has
-// generation 0.
+// KnownKeys returns the rotation state of the cluster's keys, and fails unless a reachable control plane has keys. A
+// key that the cluster does not use has generation 0.
 func (s *Session) KnownKeys() ([]KeyStatus, error) {
 	hosts, missing := s.Facts()
 	if err := whyNoKeys(s.o.Cluster, hosts, missing); err != nil {
@@ -157,7 +157,8 @@ func renewerOf(c CertificateStatus) string {
 	return "timer"
 }
 
-// certificateUser returns the component that presents the certificate in file or, for a CA, verifies its peers with it.
+// certificateUser returns the component that presents the certificate in the given file or, for a CA certificate, uses
+// it to verify peers.
 func certificateUser(file string) string {
 	switch name := path.Base(file); {
 	case strings.HasSuffix(name, "healthcheck-client.crt"):

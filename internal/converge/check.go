@@ -33,13 +33,14 @@ const (
 type Check struct {
 	// Name identifies the check, for example "disk latency".
 	Name string `json:"name"`
-	// Finding has no severity, because Outcome takes its place. It has no message if the check passed.
+	// The embedded Finding has no severity, because the Outcome field replaces it. Its message is empty if the check
+	// passed.
 	plan.Finding
 	Outcome Outcome `json:"outcome"`
 	// Value is the measurement with its unit, for example "99 % of syncs take 1.2 ms or less".
 	Value string `json:"value,omitempty"`
-	// Worse ranks checks of the same name: higher is worse. When hosts are summarized, the value of the worst host is
-	// shown. It is 0 for checks without a numeric measurement.
+	// Worse is a score that ranks results of the same check: higher is worse. When hosts are summarized, the value of
+	// the worst host is shown. It is 0 for checks without a numeric measurement.
 	Worse float64 `json:"worse,omitempty"`
 }
 
@@ -70,8 +71,8 @@ func Worst(list []Check) Check {
 	})
 }
 
-// surveyResult holds the data collected for preflight checks. A measurement that failed has the zero value, and the
-// reason is in the Failed field of the host's entry in found.
+// surveyResult holds the data collected for preflight checks. A failed measurement has the zero value, and its error is
+// stored with the host's reports (resource.Found.Failed).
 type surveyResult struct {
 	all     component.List
 	cluster *cluster.Cluster
@@ -81,7 +82,7 @@ type surveyResult struct {
 	found   map[string]resource.Found // reports, by host
 	lost    map[string]string         // errors of hosts that failed after they had connected
 	plan    *plan.Plan                // nil if planning was not possible
-	noPlan  string                    // why plan is nil
+	noPlan  string                    // the reason why no plan could be computed
 	nodes   int                       // number of nodes in the cluster
 	names   map[netip.Addr]string     // host names by address; built on first use
 }
@@ -122,7 +123,7 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 	return v.checks(), ctx.Err()
 }
 
-// survey runs all measurements, collects the extra reports, and computes a plan.
+// survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
 func (s *Session) survey(ctx context.Context, noPlan string, extra ...resource.Report) (surveyResult, error) {
 	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
@@ -152,7 +153,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, extra ...resource.R
 	if err != nil || noPlan != "" {
 		return v, err
 	}
-	// Plan after measuring, because both use the disk.
+	// Compute the plan after the measurements, because both use the disk.
 	p, err := s.Plan(ctx)
 	if ctx.Err() != nil {
 		return v, ctx.Err()
@@ -207,14 +208,14 @@ func addressesOf(h v1alpha1.Host) []netip.Addr {
 	return list
 }
 
-// unclaimedVIP returns the virtual IP if h is a VRRP host and no host of the cluster holds the VIP. Any machine that
-// responds at that address is then in conflict with it.
+// unclaimedVIP returns the virtual IP (VIP) if h is a VRRP host and no host of the cluster holds the VIP. Any machine
+// that responds at that address then causes an address conflict.
 func (v *surveyResult) unclaimedVIP(h v1alpha1.Host) []netip.Addr {
 	a, err := netip.ParseAddr(v.cluster.Endpoint.Address)
 	held := func(f facts.Host) bool { return slices.Contains(f.Addresses, a.Unmap()) }
 	if err != nil || !v.cluster.HoldsVIP(h) || len(v.missing) > 0 ||
 		slices.ContainsFunc(slices.Collect(maps.Values(v.hosts)), held) {
-		return nil // an unreachable host may hold it
+		return nil // another host, possibly an unreachable one, may hold the VIP
 	}
 	return []netip.Addr{a.Unmap()}
 }

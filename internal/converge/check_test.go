@@ -512,7 +512,7 @@ func TestDiagnosis(t *testing.T) {
 				Last: "oom-kill:constraint=CONSTRAINT_NONE"}, {Kind: kernel.TooManyFlows, Times: 1,
 				Last: "nf_conntrack: table full"}}
 		}},
-		// Missing configuration on a host that was never prepared is not drift.
+		// Missing configuration on a host that was never prepared is not reported as configuration drift.
 		{"no-cluster", func(w *world, m *measured) {
 			for name, f := range w.hosts {
 				f.Identity.Cluster, f.Kubernetes = "", facts.Kubernetes{}
@@ -527,7 +527,7 @@ func TestDiagnosis(t *testing.T) {
 			c.breaks(w, m)
 			m.hosts = intersect(m.hosts, w.hosts)
 			d := m.survey().diagnosis(w.look())
-			d.Status, d.Checks = Status{}, Checks{} // covered by their own tests
+			d.Status, d.Checks = Status{}, Checks{} // the status and the checks have their own tests
 			golden(t, "diagnosis-"+c.name+".json", d)
 		})
 	}
@@ -543,7 +543,7 @@ func TestMissingImage(t *testing.T) {
 		found  resource.Observed
 		action plan.Action
 		want   string // the expected cause, in addition to the slow disk
-		is     bool   // whether that cause explains the Pod
+		is     bool   // whether the expected cause explains the failing Pod
 	}{
 		{"one is missing", resource.Observed{State: resource.Present}, plan.Update, missing, true},
 		{"all are missing", resource.Observed{State: resource.Absent}, plan.Create, missing, true},
@@ -568,7 +568,7 @@ func TestMissingImage(t *testing.T) {
 	}
 }
 
-// intersect deletes from a the hosts that are not in b, and returns a.
+// intersect deletes the hosts that are not in the second map from the first map, and returns the first map.
 func intersect(a, b map[string]facts.Host) map[string]facts.Host {
 	for name := range a {
 		if _, there := b[name]; !there {

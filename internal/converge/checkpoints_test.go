@@ -20,8 +20,8 @@ func defaultCheckpoints() facts.Checkpoints {
 		Configured: checkpoint.ManagersOf()}
 }
 
-// withCheckpoints gives all kubelets of a recorded cluster the default checkpoints. The kubelet on host down is not
-// running.
+// withCheckpoints gives all kubelets of a test cluster the default resource manager checkpoints. The kubelet on the
+// named host is not running.
 func withCheckpoints(t *testing.T, r recorded, down string) Input {
 	t.Helper()
 	w := r.input(t)
@@ -78,8 +78,8 @@ func TestDrainsForCheckpoints(t *testing.T) {
 	}
 }
 
-// Removing checkpoints combines with every other change, even if an earlier apply left a kubelet stopped and without a
-// checkpoint.
+// Removing kubelet checkpoint files must work together with every other cluster change, even if an earlier apply left a
+// kubelet stopped and without a checkpoint.
 func TestOrderWhileCheckpointsGo(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {

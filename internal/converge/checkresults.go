@@ -42,7 +42,7 @@ const (
 	checkPlan      = "plan"
 )
 
-// checks evaluates the survey results. It has no side effects.
+// checks evaluates the measurements and returns the results of all preflight checks. It has no side effects.
 func (v *surveyResult) checks() Checks {
 	v.nodes = len(v.cluster.Nodes())
 	all := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
@@ -171,14 +171,14 @@ func notChecked(why string) []Check {
 	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run the command again"}}}
 }
 
-// Thresholds for the free share of a file system. By default the kubelet deletes images below imageFree and evicts Pods
-// below evictFree (imageGCHighThresholdPercent 85, and evictionHard nodefs.available 10 % and imagefs.available 15 % in
-// kubelet.config.k8s.io/v1beta1).
+// Thresholds for the free share of a file system. By default the kubelet deletes images below 15 % free space and
+// evicts Pods below 10 % (imageGCHighThresholdPercent 85, and evictionHard nodefs.available 10 % and imagefs.available
+// 15 % in kubelet.config.k8s.io/v1beta1).
 const (
 	imageFree = 0.15
 	evictFree = 0.10
 	filesFree = 0.05
-	// minFreeBytes is the threshold for file systems that the kubelet does not monitor.
+	// minFreeBytes is the minimum free space on file systems that the kubelet does not monitor.
 	minFreeBytes = 50 << 20
 )
 
@@ -273,8 +273,8 @@ func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%.3g ms", float64(d)/float64(time.Millisecond))
 }
 
-// clock only reports the measured offset. The plan judges the offset, because it can tell when the workstation's clock
-// is the wrong one.
+// clock reports a host's measured clock offset and always passes. Planning decides whether the offset is a problem,
+// because it can tell when the workstation's clock is wrong instead.
 func clock(f facts.Host) Check {
 	off := f.ClockOffset.Abs() - f.ClockError/2
 	return Check{Outcome: Pass, Value: fmt.Sprintf("off by %s, give or take %s",
@@ -481,7 +481,7 @@ func problemChecks(problems []plan.Finding) []Check {
 		if p.Kind == plan.KindPorts {
 			c.Name = checkPorts
 		}
-		c.Severity = "" // Outcome replaces the severity
+		c.Severity = "" // a check has an outcome instead of a severity
 		list = append(list, c)
 	}
 	return list

@@ -42,9 +42,9 @@ func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 	return steps
 }
 
-// deferHealthyFile removes the steps that store the healthy cluster file from a plan while the plan has any other work,
-// so that they run last. Unreachable hosts do not count, because among thousands of hosts one is always down.
-// canRollBack reports whether a different file is stored as the last healthy one.
+// deferHealthyFile removes the steps that store the last-known-healthy cluster file from a plan while the plan has any
+// other work, so that they run last. Unreachable hosts do not delay them, because among thousands of hosts one is
+// always down. canRollBack reports whether a different file is stored as last known healthy.
 func deferHealthyFile(p *plan.Plan) (canRollBack bool) {
 	left := p.Blocked()
 	for i := range p.Steps {
@@ -65,7 +65,7 @@ func deferHealthyFile(p *plan.Plan) (canRollBack bool) {
 	return canRollBack
 }
 
-// onlyHealthyFileLeft reports whether storing the healthy cluster file is the only remaining work.
+// onlyHealthyFileLeft reports whether the only remaining work is to store the cluster file as last known healthy.
 func onlyHealthyFileLeft(p *plan.Plan) bool {
 	work := func(s plan.StepChange) bool { return s.Work() }
 	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutHealthy(slices.Clone(p.Steps)), work)

@@ -23,11 +23,12 @@ type Input struct {
 	Leaving []facts.Leaver
 	// Restore is the restore from a backup that is in progress, or nil.
 	Restore *component.Restore
-	// Restored is a restore that has reached the point where the API servers run again.
+	// Restored describes a restore from a backup that has progressed far enough for the API servers to run again.
 	Restored *component.Restored
 	// External is the observed state of the external etcd.
 	External etcd.External
-	// Bundles lists all available bundles, newest first. An upgrade needs those of the intermediate minor versions.
+	// Bundles lists all available release bundles, newest first. An upgrade needs the bundles of the intermediate minor
+	// versions.
 	Bundles []*bundle.Bundle
 	// Keys loads the non-secret information about the cluster's keys.
 	Keys func() (Keys, []plan.Finding)
@@ -35,7 +36,7 @@ type Input struct {
 	After func(host string) []plan.Condition
 }
 
-// Components turns an Input into steps and findings.
+// Components computes the plan steps and findings from the desired and observed state of a cluster.
 type Components func(w Input) ([]plan.Step, []plan.Finding)
 
 // Hosts returns the components that prepare hosts to run a cluster.

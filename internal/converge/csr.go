@@ -26,7 +26,8 @@ const (
 // addCSRFindings reports pending certificate signing requests of kubelets.
 func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFound) {
 	sans := clusterobjects.SANsOf(v.cluster)
-	said := map[string]bool{} // a kubelet creates a new request every 15 minutes
+	// report each reason once per host: a kubelet creates a new request every 15 minutes
+	said := map[string]bool{}
 	for _, r := range requests {
 		host := strings.TrimPrefix(r.User, "system:node:")
 		pending := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
@@ -45,8 +46,8 @@ func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFo
 	}
 }
 
-// whyPending returns the reason, if any, why the cluster file does not allow a request. A kubelet can request any name,
-// so the remedy never suggests granting a name that belongs to another host.
+// whyPending returns the reason, if any, why the cluster file does not allow a certificate signing request. A kubelet
+// can request any name, so the remedy never suggests granting a name that belongs to another host.
 func (v *statusData) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why, remedy string) {
 	name, node := strings.CutPrefix(r.User, "system:node:")
 	h := v.cluster.Host(name)

@@ -8,7 +8,7 @@ import (
 
 func TestWhyRequestsArePending(t *testing.T) {
 	for san, want := range map[string][]string{
-		"10.0.0.21":     nil, // the approver will approve it shortly
+		"10.0.0.21":     nil, // no finding: the approver will approve this request shortly
 		"w1.example":    {`add kubeletSANs: ["w1.example"]`},
 		"10.0.0.22":     {"belongs to w2. Do not approve"},
 		"W2.example.":   {"belongs to w2. Do not approve"},

@@ -48,7 +48,8 @@ type Cause struct {
 	Explains []plan.Finding `json:"explains,omitempty"`
 }
 
-// Evidence is a finding as a cause quotes it. It has its own type because the released JSON calls the message "text".
+// Evidence is an observation that supports a diagnosed cause. It is separate from plan.Finding because the released
+// JSON format calls the message "text".
 type Evidence struct {
 	Host string `json:"host,omitempty"`
 	Text string `json:"text"`

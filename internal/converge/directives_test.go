@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// oldestSystemd is the version in RHEL 8, the oldest distribution in docs/install/hosts.md.
+// oldestSystemd is the systemd version of RHEL 8, the oldest supported distribution (docs/install/hosts.md).
 const oldestSystemd = 239
 
 // directives lists the directives that Kubewright writes, by the systemd version that introduced them. The source is
@@ -49,7 +49,7 @@ var directives = map[int]string{
 	236: "CollectMode",
 }
 
-// introducedIn returns the first systemd version that understands a line.
+// introducedIn returns the first systemd version that understands a line of a unit file.
 func introducedIn(line string) (version int, known bool) {
 	name, value, _ := strings.Cut(line, "=")
 	if strings.HasPrefix(name, "Exec") {

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Kubelets hand out the cache's address only once it exists. Nodes that join with kubeadm have no cache and must not
-// get the address.
+// Kubelets give Pods the address of the node-local DNS cache only once the cache exists. Nodes that join with kubeadm
+// have no cache and must not get the address.
 func TestKubeletsAndDNSCache(t *testing.T) {
 	w := topologies(t)["DNS cache"].input(t)
 	steps, _ := Standard(everything())(w)

@@ -13,7 +13,7 @@ import (
 )
 
 // upgrading returns the steps for a cluster with the given API server and kubelet versions; "v1.37.1/1.36" emulates
-// 1.36. Its control planes run etcd. The hosts in silent are unreachable.
+// 1.36. Its control planes run etcd. The hosts named in the last arguments are unreachable.
 func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan.Step {
 	t.Helper()
 	plane, worker := runningHosts(t)
@@ -137,7 +137,8 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 	}
 }
 
-// The group of etcd hosts may span two etcd clusters, so it does not guard the quorum of either.
+// A kubelet upgrade must check each etcd cluster's quorum. The disruption limit for etcd hosts is not enough, because
+// those hosts may belong to two etcd clusters.
 func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["running, upgrade of kubelets with dedicated etcd"].input(t))
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]

@@ -280,7 +280,8 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 	}
 }
 
-// Packages change before anything else on a host, so those of a load balancer must stay installed while it exists.
+// Packages change before anything else on a host, so a load balancer's packages must stay installed while the load
+// balancer exists.
 func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	model := withEndpoint(t, external)
 	w := Input{Cluster: model, Hosts: map[string]facts.Host{}}
@@ -305,7 +306,8 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	}
 }
 
-// runningPlane returns the facts of running control plane number n, out of cp1, cp2 and cp3 with one etcd member each.
+// runningPlane returns the facts of one of the running control planes cp1, cp2 and cp3, which have one etcd member
+// each.
 func runningPlane(k facts.Kubernetes, n string) facts.Kubernetes {
 	k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1",
 		"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
@@ -317,7 +319,7 @@ func runningPlane(k facts.Kubernetes, n string) facts.Kubernetes {
 	return k
 }
 
-// topologyWith is like topology, but the hosts in balancers already run a load balancer.
+// topologyWith returns the steps and findings for a cluster file, where the listed hosts already run a load balancer.
 func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, balancers []string,
 	leaving ...facts.Leaver) ([]plan.Step, []plan.Finding) {
 	t.Helper()
@@ -358,7 +360,8 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	}
 }
 
-// Adding a control plane never creates a cycle of steps, whatever the other hosts run. topology checks for cycles.
+// Adding a control plane never creates a dependency cycle among steps, whatever the other hosts run. The helper
+// function topology checks for cycles.
 func TestControlPlanesCome(t *testing.T) {
 	plane, worker := runningHosts(t)
 	broken := runningPlane(plane, "3")

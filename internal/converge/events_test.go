@@ -36,7 +36,8 @@ func loadCluster(t *testing.T, file string) *cluster.Cluster {
 	return c
 }
 
-// withEvents returns the steps and findings for a cluster in which all hosts have the facts in is.
+// withEvents returns the steps and findings for a cluster with the given etcd.events setting, in which all hosts have
+// the same Kubernetes facts.
 func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := loadCluster(t, eventsAlone+events)
@@ -88,8 +89,8 @@ func TestNewClusterWithEvents(t *testing.T) {
 	}
 }
 
-// The plan warns about the loss of events when they move and when their etcd is removed. API servers that already use
-// that etcd wait for one member, and only if none responds.
+// The plan warns that Events are lost when they move to a separate etcd and when that etcd is removed. API servers that
+// already use that etcd wait for one member, and only if no member responds.
 func TestEventsMove(t *testing.T) {
 	const on = "etcd: {events: {hosts: ['ev[1-3]']}}\n"
 	lives := facts.Kubernetes{Formed: true, Settings: map[string]string{}}
@@ -140,8 +141,8 @@ func TestEventsMove(t *testing.T) {
 	}
 }
 
-// eventsOn gives each host in addresses a running member of the etcd for events, and configures the API servers to use
-// that etcd.
+// eventsOn gives each listed host a running member of the etcd for Events, and configures the API servers to use that
+// etcd.
 func eventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
@@ -178,8 +179,8 @@ func serving(t *testing.T) map[string]facts.Kubernetes {
 
 const eventsFile = planesFile + workerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 
-// When events move to another host, API servers switch to the new member once it is promoted, and the old member is
-// removed after all of them have switched.
+// When the etcd for Events moves to another host, API servers switch to the new member once it is promoted, and the old
+// member is removed after all API servers have switched.
 func TestEventsMoveToAnotherHost(t *testing.T) {
 	is := serving(t)
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11"})

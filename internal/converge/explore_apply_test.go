@@ -19,12 +19,13 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// round holds what the safety rules need to know about the current run of the engine.
+// round holds the state that the test's safety rules need while one plan is running.
 type round struct {
 	*build
 	// missing holds the hosts that were unreachable when the plan was made.
 	missing map[string]string
-	// failed holds the steps that failed or were skipped, and repairs those whose probes failed in the plan.
+	// The failed field holds the steps that failed or were skipped. The repairs field holds the steps whose health
+	// probes failed during planning.
 	failed, repairs map[plan.StepID]bool
 	// disrupted holds, for each service, the hosts on which a step stopped it while it was ready.
 	disrupted map[string][]string
@@ -50,7 +51,7 @@ func (w *clusterModel) apply() error {
 		if p.Problems = append(p.Problems, announced.Exceeded(p)...); p.Empty() {
 			return nil
 		}
-		time.Sleep(time.Minute) // the user reads the plan
+		time.Sleep(time.Minute) // simulate the time that the user takes to read the plan
 		var err error
 		last, err = run.Run(ctx, p, run.Options{Host: w.connect, Events: w.record, Broken: last.Broken})
 		if ctx.Err() != nil {
@@ -96,7 +97,8 @@ func (w *clusterModel) plan() *plan.Plan {
 	return p
 }
 
-// connect fails for a lost host, and for all hosts once the run has lost the locks of most core hosts.
+// connect fails for a lost host, and for all hosts once the run has lost the locks of most control-plane and etcd
+// hosts.
 func (w *clusterModel) connect(_ context.Context, host string) (run.Host, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -135,7 +137,8 @@ func (w *clusterModel) violation(format string, args ...any) {
 	}
 }
 
-// checkPrerequisites enforces that a failure propagates: a step does no harm if any step before it has failed.
+// checkPrerequisites fails the test if a step does something disruptive although one of its prerequisite steps has
+// failed.
 func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
 	for id := range w.round.before[step] {
 		if w.round.failed[id] {
@@ -183,15 +186,16 @@ func (w *clusterModel) drains(node string) bool {
 	})
 }
 
-// checkDrained enforces that a drain which the plan promises happens first.
+// checkDrained fails the test if a step runs on a node that the plan promised to drain first but that has not been
+// drained.
 func (w *clusterModel) checkDrained(step plan.StepID) {
 	if w.drains(step.Host) && !w.machines[step.Host].drained {
 		w.violation("%s runs, but the node is not drained", step)
 	}
 }
 
-// checkDrain enforces that working nodes of one group are drained one at a time; the scenarios are too small for more.
-// A node that an earlier run finished only has to be uncordoned, and does not count.
+// checkDrain enforces that working nodes of one host group are drained one at a time; the test clusters are too small
+// for parallel drains. A node that an earlier run finished only has to be uncordoned, and does not count.
 func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	w.checkPrerequisites(step, "drains a node")
 	h := w.input.Cluster.Host(node)
@@ -206,8 +210,8 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	}
 }
 
-// checkSkew enforces that an unreachable control plane is not taken for an absent one: it may return with an older API
-// server, so no node moves to another minor version meanwhile.
+// checkSkew fails the test if a node changes its minor version while a control plane is unreachable. That control plane
+// may come back with an older API server.
 func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
 	c := w.input.Cluster
 	if from == "" || minor(from) == minor(to) || !c.IsNode(*c.Host(step.Host)) {
@@ -220,7 +224,8 @@ func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
 	}
 }
 
-// checkDeletion enforces that a member's manifest and data are deleted last, and only after its removal was confirmed.
+// checkDeletion enforces that an etcd member's manifest and data are deleted last, and only after the member's removal
+// was confirmed.
 func (w *clusterModel) checkDeletion(host, etcd string) {
 	m := w.machines[host]
 	switch {
@@ -231,7 +236,7 @@ func (w *clusterModel) checkDeletion(host, etcd string) {
 	}
 }
 
-// converge requires that an apply without faults succeeded and reached the state of the cluster file.
+// converge fails the test unless an apply without injected faults succeeded and reached the state in the cluster file.
 func (w *clusterModel) converge(err error) {
 	if err != nil {
 		w.violation("apply does not converge: %v", err)

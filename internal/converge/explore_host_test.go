@@ -22,8 +22,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// modelHost takes the agent's place. It lacks the agent's own guard on etcd data, so that the order of steps is tested
-// without that safety net.
+// modelHost simulates the agent on a host. It lacks the agent's own protection of etcd data, so that the order of steps
+// is tested without that safety net.
 type modelHost struct {
 	w    *clusterModel
 	name string
@@ -99,7 +99,8 @@ func (h modelHost) act(step plan.StepID, do func(*action) error) error {
 		err = do(a)
 	}
 	w.mu.Unlock()
-	// Between 1 and 10 seconds. Steps that ended at the same instant would be ordered by the Go scheduler.
+	// Each step takes between 1 and 10 seconds. Steps that ended at the same instant would be ordered by the Go
+	// scheduler.
 	time.Sleep(time.Second + time.Duration(hash(step.String())%uint64(9*time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -288,7 +289,7 @@ func (a *action) startMember(etcd string) {
 	a.members[etcd][i].Name, a.m.data[etcd] = a.step.Host, true
 }
 
-// applyToEtcd applies a resource of package etcdmember, with the checks that the real one makes.
+// applyToEtcd simulates a resource of package etcdmember, with the same safety checks as the real resource.
 func (a *action) applyToEtcd(r resource.Resource) error {
 	switch r := r.(type) {
 	case etcdmember.Member:

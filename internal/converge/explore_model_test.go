@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// The services of the model, besides the two etcd clusters.
+// The simulated services, besides the two etcd clusters.
 const (
 	apiServer   = "kube-apiserver"
 	scheduler   = "kube-scheduler"
@@ -43,7 +43,8 @@ type clusterModel struct {
 
 	round round
 	log   []string
-	// These fields record a run, so that faults can be chosen for later runs.
+	// These fields record what happened in a simulated run, so that the test can choose faults to inject into later
+	// runs.
 	planned           []plan.StepID
 	worked, restarted map[plan.StepID]bool
 	starts            []time.Duration
@@ -51,13 +52,15 @@ type clusterModel struct {
 
 type machine struct {
 	facts facts.Host
-	// files holds the digest of each file, and owned the resources that cleanup removes once no step wants them.
+	// The files field holds the digest of each file. The owned field lists the resources that are pruned once no step
+	// declares them.
 	files map[string]string
 	owned []resource.ID
-	// data holds the etcd clusters of which the host has data, and released those for which Retired has succeeded.
+	// The data field holds the etcd clusters whose data is on the host. The released field holds those for which the
+	// removal of the host's member was confirmed (etcdmember.Retired).
 	data, released map[string]bool
-	// inactive holds units that wait to be started, restarting the services that a running step has stopped, and
-	// broken those that a bad change keeps down.
+	// These sets hold services that are down: units that wait to be started (inactive), services that a running step
+	// has stopped (restarting), and services that a bad change keeps down (broken).
 	inactive, restarting, broken map[string]bool
 	// localEtcd reports whether the API server uses only the member on its own host.
 	localEtcd                         bool
@@ -92,7 +95,8 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	return w
 }
 
-// newMachine completes the facts of a scenario, which specify only what affects the order of steps.
+// newMachine creates a simulated machine and completes its facts, because test scenarios specify only the facts that
+// affect the order of steps.
 func newMachine(f facts.Host) *machine {
 	k := &f.Kubernetes
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
@@ -130,7 +134,8 @@ func cloneOrMake[V any](m map[string]V) map[string]V {
 	return clone
 }
 
-// install gives an existing host the files of a step, except those that the scenario or a rollout changes.
+// install puts the files of a step on an existing simulated host, except for the files that the test case is about to
+// change.
 func (w *clusterModel) install(step plan.Step) {
 	m := w.machines[step.Host]
 	k := m.facts.Kubernetes
@@ -176,14 +181,14 @@ func (m *machine) services() []string {
 	return names
 }
 
-// hasFault reports whether a fault is in effect.
+// hasFault reports whether an injected fault is in effect.
 func (w *clusterModel) hasFault(kind faultKind, host, subject string) bool {
 	return slices.ContainsFunc(w.faults, func(f injection) bool {
 		return f.kind == kind && f.host == host && f.subject == subject && time.Since(w.start) >= f.at
 	})
 }
 
-// heal removes all faults.
+// heal removes all injected faults.
 func (w *clusterModel) heal() {
 	w.note("the faults are removed")
 	w.faults = nil
@@ -262,7 +267,7 @@ func countHosts(hosts []string, matches func(string) bool) (n int) {
 	return n
 }
 
-// observeFacts returns the facts of the hosts in the cluster file, the departing hosts, and the unreachable hosts.
+// observeFacts returns the facts of the hosts in the cluster file, the hosts being removed, and the unreachable hosts.
 func (w *clusterModel) observeFacts() (hosts map[string]facts.Host, leaving []facts.Leaver, missing map[string]string) {
 	hosts, missing = map[string]facts.Host{}, map[string]string{}
 	for _, h := range w.input.Cluster.Hosts {

@@ -65,7 +65,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 			return absent, true
 		}
 		if r.Path == checkpoint.Config && k.KubeletVersion != w.wantedKubelet(host) {
-			digest = "outdated" // stands for the path of the binary in the unit
+			digest = "outdated" // simulate a changed binary path in the unit file
 		}
 		return present("type", "file", "digest", digest, "mode", "0600", "owner", "root:root"), digest != r.Digest
 	case files.Directory:
@@ -77,7 +77,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return resource.Observed{State: resource.Present, Values: stale}, len(stale) > 0
 	case container.RuntimeChanged:
 		return present("runtime", k.Runtime), k.Runtime == r.From
-	// remediations that fix none of the injected faults
+	// These repair actions fix none of the injected faults, so they never have work to do.
 	case container.StaticPodStarted, kubeapi.RolloutNotStalled:
 		return absent, false
 	case container.StaticPodsGone:

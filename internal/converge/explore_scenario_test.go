@@ -21,8 +21,8 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// scenario is a recorded cluster and its desired state. It caches the components' output, which dominates the cost of
-// the exploration. One goroutine uses it at a time.
+// scenario is a test cluster and its desired state. It caches the steps that the components generate, which take most
+// of the test's time. Only one goroutine may use it at a time.
 type scenario struct {
 	input Input
 	// existing holds the hosts that are part of the cluster at the start.
@@ -33,7 +33,7 @@ type scenario struct {
 	manifests           map[string]manifestInfo // by digest
 }
 
-// build is the components' output for one state of the hosts.
+// build holds the steps that the components generate for one state of the hosts.
 type build struct {
 	steps    []plan.Step
 	byHost   map[string][]plan.Step
@@ -56,7 +56,7 @@ func newScenario(t *testing.T, r recorded) *scenario {
 	return s
 }
 
-// build returns the steps for some facts, reduced to the resources that the model knows.
+// build returns the steps for the given host facts, reduced to the resources that the simulation supports.
 func (s *scenario) build(t *testing.T, hosts map[string]facts.Host, leaving []facts.Leaver) *build {
 	key, err := json.Marshal([]any{hosts, leaving})
 	if err != nil {
@@ -111,7 +111,8 @@ func prerequisites(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	return before
 }
 
-// otherWork stands for the resources of a step that the model does not know, and lets any step have work.
+// otherWork returns a dummy file that replaces the resources of a step that the simulation does not support, so that
+// any step can have work to do.
 func otherWork(id plan.StepID) files.File {
 	return files.File{Path: "/other/" + id.Name, Digest: "done"}
 }
@@ -128,7 +129,7 @@ func (s *scenario) modelled(step plan.Step) []resource.Resource {
 				r.Digest = strings.TrimSpace(string(r.Content))
 			}
 			if podOf(r.ID()) != "" || slices.Contains(modelledFiles(), r.Path) {
-				r.Content = nil // the plan would compute line differences
+				r.Content = nil // drop the content, or planning would spend time on line diffs
 				kept = append(kept, r)
 			}
 		case files.Directory:

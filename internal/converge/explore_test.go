@@ -18,10 +18,10 @@ import (
 var exhaustive = flag.Bool("exhaustive", false,
 	"make TestFailures try every fault at every moment, and more pairs of faults")
 
-// TestFailures explores failures in every recorded scenario. The components, the plan and the engine are the real ones;
-// hosts, etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it.
-// Each case applies with some faults, removes them, applies again and requires convergence. To see the events of one
-// case, run it alone with -v.
+// TestFailures injects faults into every test cluster. The components, the planner and the step runner are real; hosts,
+// etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it. Each case
+// applies with some faults, removes them, applies again and requires convergence. To see the events of one case, run it
+// alone with -v.
 func TestFailures(t *testing.T) {
 	for name, r := range topologies(t) {
 		t.Run(name, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestFailures(t *testing.T) {
 				baseline := s.explore(t, trial{rollout: rollout})
 				for _, faults := range faultCases(baseline, rand.New(rand.NewPCG(hash(name), 1))) {
 					if t.Failed() {
-						return // one history is easier to read than a thousand
+						return // stop at the first failure, whose log is easier to read than a thousand
 					}
 					s.explore(t, trial{rollout: rollout, faults: faults})
 				}
@@ -43,9 +43,10 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// trial is one case of the exploration.
+// trial is one fault injection test case.
 type trial struct {
-	// rollout changes the settings of every static Pod, kubelet and runtime, besides the change of the scenario.
+	// If the rollout field is true, the test case also changes the settings of every static Pod, kubelet and container
+	// runtime.
 	rollout bool
 	faults  []injection
 }
@@ -64,7 +65,7 @@ func (c trial) String() string {
 type faultKind int
 
 const (
-	stepFails    faultKind = iota // before it changes anything
+	stepFails    faultKind = iota // the step fails before it changes anything
 	changeBreaks                  // the step succeeds, and the services that it restarted stay down
 	hostIsLost
 	serviceIsDown
@@ -92,7 +93,7 @@ func (f injection) String() string {
 	return fmt.Sprintf("%s of %s is down at %s", f.subject, f.host, f.at)
 }
 
-// explore runs one case and returns the final state of the cluster.
+// explore runs one fault injection case and returns the final state of the simulated cluster.
 func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 	t.Run(c.String(), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -108,15 +109,16 @@ func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 	return w
 }
 
-// faultCases returns the cases for a scenario: each single fault, and seeded pairs. The baseline is a run without
-// faults; it is nil if -run left it out.
+// faultCases returns the fault combinations to test: each single fault, and pseudo-random pairs. The baseline is a run
+// without faults; it is nil if the -run flag excluded that run.
 func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	if baseline == nil {
 		return nil
 	}
 	var singles []injection
 	for _, id := range baseline.planned {
-		// A step without work gets some, so that it can fail. Once per scenario is enough for the quick form.
+		// A step without changes is given a dummy change so that it can fail. Unless the test is exhaustive, this is
+		// done only once per scenario.
 		if *exhaustive || !baseline.rollout || baseline.worked[id] {
 			singles = append(singles, injection{kind: stepFails, host: id.Host, subject: id.Name})
 		}
@@ -148,7 +150,8 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	for range pairs {
 		cases = append(cases, []injection{singles[random.IntN(len(singles))], singles[random.IntN(len(singles))]})
 	}
-	// Random pairs rarely hit the same service twice, which is when quorum is at stake.
+	// Random pairs of faults rarely hit the same service twice, which is when quorum is at stake, so add such pairs
+	// explicitly.
 	for _, service := range []string{scheduler, apiServer, kubeletUnit} {
 		cases = append(cases, []injection{{kind: serviceIsDown, host: "cp1", subject: service},
 			{kind: serviceIsDown, host: "cp2", subject: service}})
@@ -156,7 +159,8 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	return cases
 }
 
-// moments returns the times at which to inject a fault: before the plan, and just before some of the steps, or all.
+// moments returns the times at which to inject a fault: before planning, and just before some or all of the steps
+// start.
 func (w *clusterModel) moments(random *rand.Rand, n int) []time.Duration {
 	starts := slices.Compact(slices.Sorted(slices.Values(w.starts)))
 	if !*exhaustive {
@@ -172,7 +176,7 @@ func (w *clusterModel) moments(random *rand.Rand, n int) []time.Duration {
 
 func hash(s string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(s)) // a hash accepts every write
+	_, _ = h.Write([]byte(s)) // writing to a hash cannot fail
 	return h.Sum64()
 }
 
@@ -203,7 +207,7 @@ func TestRepairsGoOnBesideAFailure(t *testing.T) {
 	}
 }
 
-// A destructive change that appears only in a later round stops the apply.
+// Apply stops if a later plan contains a destructive change that was not in the plan that the user confirmed.
 func TestUnannouncedRemovalStopsApply(t *testing.T) {
 	in := newScenario(t, topologies(t)["running, etcd for events moves"])
 	synctest.Test(t, func(t *testing.T) {

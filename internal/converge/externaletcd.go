@@ -53,7 +53,7 @@ func (s *Session) queryExternalEtcd(ctx context.Context, w Input) (etcdcomponent
 				err = errors.New(why)
 			}
 			if machine != nil {
-				// the host's own configuration may be damaged; it is then re-created
+				// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
 				_ = said.Get(machine.ID(), &found.Machine)
 			}
 		}

@@ -105,7 +105,7 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	}
 }
 
-// A cluster keeps the kind of etcd that it was created with.
+// A cluster cannot switch between a managed and an external etcd after it is created.
 func TestKindOfEtcdStays(t *testing.T) {
 	external := facts.Kubernetes{Formed: true, External: "c1"}
 	if _, problems := topology(t, planesFile+workerFile,

@@ -76,7 +76,8 @@ func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 	}
 }
 
-// A host writes a file only once, however many programs use it, and a user's file never overwrites one of Kubewright's.
+// A host writes a file only once, however many programs use it, and a user-supplied file never overwrites a file that
+// Kubewright manages.
 func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	const ours = "/etc/kubernetes/audit-policy.yaml"
 	w := inputFor(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+

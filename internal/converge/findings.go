@@ -81,7 +81,7 @@ type findingList struct{ list []plan.Finding }
 
 func (f *findingList) fail(host, message, remedy string) { f.failWithKind("", host, message, remedy) }
 
-// failWithKind is like fail, but sets the kind that diagnosis rules match on.
+// failWithKind adds an error finding with a kind, which diagnosis rules use to recognize it.
 func (f *findingList) failWithKind(kind plan.Kind, host, message, remedy string) {
 	one := plan.Finding{Severity: plan.SeverityError, Kind: kind, Host: host, Message: message, Remedy: remedy}
 	f.list = append(f.list, one)
@@ -91,7 +91,7 @@ func (f *findingList) warn(host, message, remedy string) {
 	f.list = append(f.list, plan.Finding{Severity: plan.SeverityWarning, Host: host, Message: message, Remedy: remedy})
 }
 
-// problems adds those problems of a plan that need the user's attention.
+// problems adds the findings of a plan that need the user's attention.
 func (f *findingList) problems(list []plan.Finding) {
 	for _, p := range list {
 		if p = p.Judged(); p.Severity != "" {
@@ -112,7 +112,7 @@ func (f *findingList) sorted() []plan.Finding {
 // applyRepairs is the remedy for differences from the cluster file.
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
-// seeLog returns applyRepairs followed by the command that shows the program's log.
+// seeLog returns a remedy that suggests running apply and names the command that shows the program's log.
 func seeLog(host, program string) string {
 	return fmt.Sprintf("%s; \"kubewright logs %s %s\" shows the log", applyRepairs, host, program)
 }
@@ -179,10 +179,10 @@ func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
 		f.fail("", "etcd: "+e.Text(), remedy)
 	}
 	main := v.cluster.MainEtcd()
-	commands := " " + freeSpace(main, e) // shown only once, since they cover all members
+	commands := " " + freeSpace(main, e) // shown only once, since the commands cover all etcd members
 	for _, m := range e.Members {
 		switch {
-		case v.unreachable(m.Host) != "": // already reported
+		case v.unreachable(m.Host) != "": // the unreachable host is already reported
 		case m.State == Unknown:
 			f.fail(m.Host, "the state of the etcd member is unknown: "+m.Why, applyRepairs)
 		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // the member is waiting for a quorum
@@ -230,7 +230,8 @@ func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 // addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
 func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 	commands := etcd.ExternalRemedy(v.cluster.Etcd.External, e.Alarms)
-	nearlyFull := "Find out what fills the database. " + commands // shown only once, since they cover all members
+	// shown only once, since the commands cover all etcd members
+	nearlyFull := "Find out what fills the database. " + commands
 	if len(e.Alarms) > 0 {
 		nearlyFull = "Find out what fills the database"
 	}
@@ -262,7 +263,8 @@ func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 	}
 }
 
-// addEventsEtcdFindings reports problems of the etcd for events. The API keeps working without it.
+// addEventsEtcdFindings reports problems of the separate etcd cluster that stores Events. The API keeps working without
+// it.
 func (v *statusData) addEventsEtcdFindings(f *findingList, e EtcdStatus) {
 	of := v.cluster.EventsEtcd()
 	switch e.Quorum {
@@ -314,7 +316,7 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 	}
 	for _, c := range s.ControlPlanes {
 		if v.unreachable(c.Host) != "" {
-			continue // already reported
+			continue // the unreachable host is already reported
 		}
 		for _, p := range []struct {
 			name string
@@ -498,7 +500,7 @@ func (v *statusData) addAddonFindings(f *findingList, s Status) {
 	v.addCSRFindings(f, s.Requests)
 }
 
-// addUpgradeFindings reports control planes that are still in the first stage of a minor version upgrade.
+// addUpgradeFindings reports API servers that still emulate the previous minor version during an upgrade.
 func (v *statusData) addUpgradeFindings(f *findingList) {
 	for _, s := range (Input{Cluster: v.cluster, Hosts: v.hosts}).servers() {
 		if s.effectiveMinor < minor(s.version) {

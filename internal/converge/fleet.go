@@ -18,13 +18,14 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// Connect starts the agent on a host and returns the stream to it. It reports each stage to progress.
+// Connect starts the agent on a host and returns the stream to it. It calls the progress function at each phase of
+// connecting.
 type Connect func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error)
 
 // maxHandshakes limits concurrent connection attempts. More would only compete for the workstation's CPU.
 const maxHandshakes = 64
 
-// fleet manages the hosts of a run. Each host has at most one agent at a time.
+// fleet manages the connections and locks of all hosts in a run. Each host has at most one agent at a time.
 type fleet struct {
 	connect Connect
 	blobs   agent.Blobs
@@ -47,17 +48,17 @@ type member struct {
 	held            chan struct{} // semaphore that guards the fields below; also held while connecting and locking
 	client          *agent.Client
 	facts           facts.Host
-	err             error // why client is nil
+	err             error // the reason why the host is not connected
 	everConnected   bool  // a connection has succeeded at least once
-	dead            bool  // the first connection failed; it is not retried in this run
-	failureReported bool  // the failure has been reported
-	connecting      bool  // a connection attempt is running without holding the semaphore
+	dead            bool  // the first connection attempt failed, so the host is not retried in this run
+	failureReported bool  // the connection failure has been reported to the user
+	connecting      bool  // a background connection attempt is in progress
 }
 
 func newMember(h v1alpha1.Host) *member { return &member{host: h, held: make(chan struct{}, 1)} }
 
-// acquire waits for exclusive access to the member, which can take as long as a connection attempt. It fails only if
-// ctx is done.
+// acquire waits for exclusive access to the host's connection state, which can take as long as a connection attempt. It
+// fails only if ctx is done.
 func (m *member) acquire(ctx context.Context) error {
 	select {
 	case m.held <- struct{}{}:
@@ -83,7 +84,7 @@ func (f *fleet) event(v event.Event) {
 	f.events(v)
 }
 
-// each calls do for every host concurrently. It fails only if ctx is done.
+// each calls the given function for every host concurrently. It fails only if ctx is done.
 func (f *fleet) each(ctx context.Context, do func(m *member)) error {
 	var g errgroup.Group
 	g.SetLimit(maxHandshakes)
@@ -108,17 +109,17 @@ func (f *fleet) connectAll(ctx context.Context) error {
 		defer m.release()
 		start := time.Now()
 		client, err := f.connectTo(ctx, m.host)
-		_ = f.recordAttempt(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in the member
+		_ = f.recordAttempt(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in m.err
 	})
 }
 
-// gatherFacts connects to the hosts where necessary and gathers their facts. A host's error is stored in its member and
-// does not affect the other hosts.
+// gatherFacts connects to the hosts where necessary and gathers their facts. An error is stored per host and does not
+// affect the other hosts.
 func (f *fleet) gatherFacts(ctx context.Context) error {
 	return f.each(ctx, func(m *member) { f.gatherHostFacts(ctx, m) })
 }
 
-// gatherHostFacts is gatherFacts for one host.
+// gatherHostFacts connects to one host if necessary and gathers its facts.
 func (f *fleet) gatherHostFacts(ctx context.Context, m *member) {
 	if m.acquire(ctx) != nil {
 		return
@@ -131,8 +132,8 @@ func (f *fleet) gatherHostFacts(ctx context.Context, m *member) {
 	m.facts, m.err = m.client.Hello(ctx)
 }
 
-// ensure connects to a host unless it is already connected. The caller must have acquired m. A host that was never
-// reachable is not retried, because a dead host would add a dial timeout to every observation of every round.
+// ensure connects to a host unless it is already connected. The caller must have called m.acquire. A host that was
+// never reachable is not retried, because a dead host would add a dial timeout every time the hosts are observed.
 func (f *fleet) ensure(ctx context.Context, m *member) error {
 	if m.dead {
 		return m.err
@@ -145,8 +146,8 @@ func (f *fleet) ensure(ctx context.Context, m *member) error {
 	return f.recordAttempt(ctx, m, time.Since(start), client, of, err)
 }
 
-// alive reports whether the member is connected, and emits one event when its connection is lost. The caller must have
-// acquired m.
+// alive reports whether the host is connected, and emits one event when its connection is lost. The caller must have
+// called m.acquire.
 func (f *fleet) alive(m *member) bool {
 	if m.client == nil {
 		return false
@@ -185,7 +186,7 @@ func (f *fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 	return c, of, nil
 }
 
-// recordAttempt stores the result of a connection attempt in m, which the caller must have acquired.
+// recordAttempt stores the result of an attempt to connect to a host. The caller must have called m.acquire.
 func (f *fleet) recordAttempt(ctx context.Context, m *member, took time.Duration, client *agent.Client, of facts.Host,
 	err error) error {
 	m.err = err
@@ -239,7 +240,7 @@ func (f *fleet) client(ctx context.Context, name string) (*agent.Client, error) 
 	return m.client, nil
 }
 
-// reconnect connects to a host again if its connection was lost. The caller must have acquired m.
+// reconnect connects to a host again if its connection was lost. The caller must have called m.acquire.
 func (f *fleet) reconnect(ctx context.Context, m *member) error {
 	err := f.ensure(ctx, m)
 	switch {
@@ -283,8 +284,8 @@ func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, erro
 	return nil, &agent.LostError{Host: name, Err: m.err}
 }
 
-// rename changes the name of a member, including its lock, and reconnects to it, because an agent requests keys and
-// certificates under the name that it was started with.
+// rename changes the name under which a host and its lock are tracked. It then reconnects, because an agent requests
+// keys and certificates under the name that it was started with.
 func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 	if err := m.acquire(ctx); err != nil {
 		return err
@@ -295,7 +296,7 @@ func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 	delete(f.members, was)
 	delete(f.locked, was)
 	if other := f.members[name]; other != nil && other.client != nil {
-		other.client.Close() // the host was also connected under this name, as a departing host
+		other.client.Close() // close the second connection that was opened under this name to remove the host
 	}
 	m.host.Name, f.members[name] = name, m
 	f.coreHosts = slices.Clone(f.coreHosts)
@@ -307,7 +308,7 @@ func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 		m.client.Close()
 		m.client = nil
 	}
-	_ = f.ensure(ctx, m) // the error is stored in the member
+	_ = f.ensure(ctx, m) // the error is stored in m.err
 	return ctx.Err()
 }
 
@@ -320,8 +321,8 @@ func (f *fleet) shared(ctx context.Context, name string) (map[string][]byte, err
 	return c.Shared(ctx)
 }
 
-// lockRemaining adopts the locks that are already taken and then locks all other reachable hosts. This ensures that
-// work left in progress by another run has finished before any host is observed.
+// lockRemaining records the lock owner and locks all reachable hosts that are not locked yet. This ensures that work
+// left in progress by another run has finished before any host is observed.
 func (f *fleet) lockRemaining(ctx context.Context, h agent.Holder, coreHosts []string) error {
 	f.mu.Lock()
 	f.holder, f.coreHosts = &h, coreHosts
@@ -337,14 +338,14 @@ func (f *fleet) lockRemaining(ctx context.Context, h agent.Holder, coreHosts []s
 	})
 }
 
-// holds reports whether the agent behind c holds the lock of the host.
+// holds reports whether this run holds the host's lock through the given agent connection.
 func (f *fleet) holds(host string, c *agent.Client) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return c != nil && f.locked[host] == c
 }
 
-// holdsMajority reports whether the run holds the locks of a majority of the core hosts.
+// holdsMajority reports whether the run holds the locks of a majority of the control-plane and etcd hosts.
 func (f *fleet) holdsMajority() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -357,8 +358,8 @@ func (f *fleet) holdsMajority() bool {
 	return 2*n > len(f.coreHosts)
 }
 
-// restoreMajority reacquires locks that were lost with the connections to core hosts, until the run holds a majority
-// again. If another run has taken them in the meantime, this run fails.
+// restoreMajority reacquires locks that were lost with the connections to control-plane and etcd hosts, until the run
+// holds a majority again. If another run has taken the locks in the meantime, this run fails.
 func (f *fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 	if f.holdsMajority() {
 		return nil
@@ -396,9 +397,9 @@ func (f *fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 // agentExitTime is how long an agent can keep working after its run has ended.
 const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
 
-// lock takes the lock of a connected host. The caller must have acquired m. An agent whose connection was lost may
-// still be finishing its work, and lock waits for it. This includes agents of another run: that run must have ended,
-// because this run holds the locks of a majority of the core hosts.
+// lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost
+// may still be finishing its work, and lock waits for it. This includes agents of another run: that run must have
+// ended, because this run holds the locks of a majority of the control-plane and etcd hosts.
 func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 	if f.holds(m.host.Name, m.client) {
 		return nil
@@ -432,7 +433,7 @@ func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 	}
 }
 
-// lockHost locks and unlocks a core host.
+// lockHost locks and unlocks a control-plane or etcd host.
 type lockHost struct {
 	f *fleet
 	m *member
@@ -477,7 +478,8 @@ func (f *fleet) close() {
 	var all sync.WaitGroup
 	for _, m := range f.members {
 		all.Go(func() {
-			_ = m.acquire(context.Background()) // the current user releases the member when its context ends
+			// any goroutine that is using the host releases it when its context ends
+			_ = m.acquire(context.Background())
 			defer m.release()
 			if m.client != nil {
 				m.client.Close()

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// raise sets the alarms on all members of both etcd clusters.
+// raise sets the given etcd alarms on all members of both etcd clusters.
 func raise(w Input, alarms ...string) {
 	for name, f := range w.Hosts {
 		f.Kubernetes.Etcd.Alarms, f.Kubernetes.Events.Alarms = alarms, alarms
@@ -20,7 +20,8 @@ func raise(w Input, alarms ...string) {
 	}
 }
 
-// Freeing a full etcd combines with every other change, any of which may need to write to etcd.
+// Freeing space in a full etcd must work together with every other cluster change, any of which may need to write to
+// etcd.
 func TestOrderWhileEtcdIsFull(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
@@ -73,8 +74,8 @@ func TestFullEtcdSteps(t *testing.T) {
 	}
 }
 
-// Controller managers and schedulers exit when they cannot renew their leases, which does not mean that the quorum is
-// at risk.
+// While etcd is full, controller managers and schedulers exit because they cannot renew their leases. That must not
+// count as a risk to the etcd quorum.
 func TestFullEtcdHasItsOwnGroup(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["running, etcd is full"].input(t))
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })

@@ -76,7 +76,8 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 	}
 }
 
-// Without the blocker, the load balancer's unit would be restarted with a binary that does not exist.
+// The plan must be blocked if an older bundle has no load balancer for the host's distribution. Otherwise the load
+// balancer's unit would be restarted with a binary that does not exist.
 func TestOlderBundleOnAnotherDistribution(t *testing.T) {
 	w := inputFor(t, planesFile+workerFile, func(_ string, f *facts.Host) {
 		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}

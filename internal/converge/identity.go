@@ -24,7 +24,7 @@ const (
 )
 
 // identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
-// fresh is the ID to use for a new cluster.
+// The last argument is the ID to use for a new cluster.
 func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
 	byID := map[string][]string{}
 	coreHosts, answered := c.CoreHosts(), 0
@@ -49,7 +49,8 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for " +
 				"use in another cluster", Blocks: true}}
 	case len(byID) == 0 && answered < len(coreHosts):
-		// An unreachable host may have the ID: an earlier run may have stopped right after writing it there.
+		// An unreachable host may have the cluster ID: an earlier run may have stopped right after writing the ID
+		// there.
 		return "", []plan.Finding{
 			{
 				Message: fmt.Sprintf(
@@ -121,8 +122,9 @@ func identitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 	return steps
 }
 
-// inventory returns the record of all hosts: those in the cluster file, and those that were removed from it but not
-// reset. steps holds all other steps of the plan, including those that remove hosts.
+// inventory returns the host list to store on the control planes: the hosts in the cluster file, and those that were
+// removed from the file but not reset. The steps argument holds all other steps of the plan, including those that
+// remove hosts.
 func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) (facts.Inventory, []plan.Finding) {
 	machines := newMachineIDs(c, hosts)
@@ -166,8 +168,8 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 	return all, problems
 }
 
-// inventorySteps returns steps that write the inventory to the control planes. They run after departing hosts have been
-// removed, because until then a later run needs the old inventory to find those hosts.
+// inventorySteps returns steps that write the inventory (the cluster's host list) to the control planes. They run after
+// hosts have been removed from the cluster, because until then a later run needs the old inventory to find those hosts.
 func inventorySteps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver, all facts.Inventory,
 	others []plan.Step) ([]plan.Step, error) {
 	content, err := json.MarshalIndent(all, "", "  ")

@@ -55,7 +55,7 @@ func TestIdentify(t *testing.T) {
 		hosts   map[string]facts.Host
 		id      string
 		problem string // prefix of the first problem
-		blocks  string // the host that it blocks; "" for all
+		blocks  string // the host that the problem blocks; "" for all hosts
 	}{
 		{name: "a new cluster", hosts: map[string]facts.Host{"c1": hostInCluster("c1", ""),
 			"c2": hostInCluster("c2", ""), "c3": hostInCluster("c3", ""),
@@ -340,7 +340,7 @@ func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
 		t.Errorf("%v", steps)
 	}
-	// A condition on a missing step of a reachable host is still an error.
+	// A dependency on a missing step of a reachable host is still an error.
 	if steps := addPlaceholders([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
 		nil) == nil {
 		t.Error("plan.Check accepts a condition on a missing step")

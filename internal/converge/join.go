@@ -46,8 +46,8 @@ func (s *Session) Join(ctx context.Context, ttl time.Duration) (JoinInfo, error)
 	return j, err
 }
 
-// checkJoinToken rejects anything but a bootstrap token. The user runs the command that contains it as root on another
-// machine, so a host must not be able to add shell code.
+// checkJoinToken returns an error unless the token has the format of a bootstrap token. The user runs the join command
+// as root on another machine, so the host that supplies the token must not be able to inject shell code.
 func checkJoinToken(host, token string) error {
 	if _, _, ok := credential.SplitToken(token); !ok {
 		return fmt.Errorf("%s returned a malformed bootstrap token; check whether the host is compromised", host)

@@ -16,23 +16,24 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// recordKeeper holds the key record in memory. The record is either fetched from a control plane or created here for
-// all control planes.
+// recordKeeper caches the key record, the file on control planes that stores the cluster's keys and their rotation
+// state. The record is either fetched from a control plane or created on the workstation.
 type recordKeeper struct {
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
 	mu    sync.Mutex
-	state rotation.State  // the state that this round is based on
-	at    []string        // control planes that have that state
-	full  rotation.Record // the record including secrets; valid if its serial matches state
-	// Applying moves produces next. It is generated only once, because all control planes must get the same keys.
+	state rotation.State  // the key rotation state that the current plan is based on
+	at    []string        // control planes that have the current key rotation state
+	full  rotation.Record // the key record including private keys; valid if its serial number equals state.Serial
+	// The moves field lists the pending key rotation stage changes, and the next field holds the key record that
+	// results from them. That record is generated only once, because all control planes must get the same keys.
 	moves  []rotation.Move
 	wanted rotation.Wanted
 	next   rotation.Record
 }
 
-// keyState returns the newest key state on any control plane, and the control planes that have it. Other hosts are
-// ignored.
+// keyState returns the newest key rotation state on any control plane, and the control planes that have it. Other hosts
+// are ignored.
 func keyState(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.State, at []string) {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		f, answered := hosts[h.Name]
@@ -46,7 +47,7 @@ func keyState(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.S
 	return state, at
 }
 
-// observe determines the key state that the current round is based on.
+// observe determines the key rotation state that the current plan is based on.
 func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,14 +57,15 @@ func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) 
 	return r.state
 }
 
-// setRecord sets a locally created record, for a new or restored cluster, that the control planes will receive.
+// setRecord stores the keys and rotation state that were created on the workstation for a new or restored cluster. The
+// control planes receive them later.
 func (r *recordKeeper) setRecord(record rotation.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.full, r.state = record, record.State
 }
 
-// plan sets the rotation moves for this round.
+// plan sets the key rotation stage changes that the current plan makes.
 func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +75,8 @@ func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 	r.moves, r.wanted = moves, wanted
 }
 
-// current returns the full record that this round is based on, fetching it if necessary.
+// current returns the cluster's key rotation state including private keys, fetching it from a control plane if
+// necessary.
 func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +98,7 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	return r.full, nil
 }
 
-// content returns the record file that the control planes must have after this round.
+// content returns the key rotation state file that the control planes must have after the current plan has run.
 func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]byte, error)) ([]byte, error) {
 	record, err := r.current(ctx)
 	if err != nil {
@@ -113,13 +116,15 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.next.Serial != next.Serial { // keep the record that was generated first
+	// keep the keys that were generated first, so that all control planes get the same ones
+	if r.next.Serial != next.Serial {
 		r.next = next
 	}
 	return r.next.Encode()
 }
 
-// restore reconciles the record with the files in a backup. If the control planes have no record, it uses the backup's.
+// restore reconciles the cluster's key rotation state with the key files in a backup. If the control planes have no
+// rotation state, it uses the state in the backup.
 func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
 	backup map[string][]byte) error {
 	r.observe(c, hosts)

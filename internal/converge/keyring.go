@@ -34,10 +34,10 @@ type keyring struct {
 
 	mu             sync.Mutex
 	state          rotation.State
-	fresh          map[string][]byte // files of a new cluster, by path; generated once
+	fresh          map[string][]byte // generated key files of a new cluster, by path
 	token          string            // bootstrap token for kubelets; generated once
 	backupFiles    map[string][]byte // files of the backup being restored, by path
-	backupFileKey  []byte            // file key that decrypts that backup
+	backupFileKey  []byte            // key that decrypts the backup being restored
 	files          map[string][]byte // cached file contents, by path
 	at             map[string][]string
 	digests        map[string]string // digests of shared files, by path
@@ -52,9 +52,10 @@ type Keys struct {
 	Certificates map[string]string
 	// Shared holds the digests of the files that control planes share, by path.
 	Shared map[string]string
-	// Encrypts is true if the API servers have an encryption configuration at this stage.
+	// Encrypts is true if the API servers currently have a configuration for encryption at rest.
 	Encrypts bool
-	// State, Moves and Urgent have the same meaning as in component.Context.
+	// State is the key rotation state, and Moves lists the rotation stage changes in this plan. Urgent is true while a
+	// compromised key is being replaced.
 	State  rotation.State
 	Moves  []rotation.Move
 	Urgent bool
@@ -173,7 +174,8 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 	}
 	lacking = k.fillFromBackup(lacking, keys)
 	switch {
-	case len(lacking) == 0 && needsBackupKey && unreachable == 0: // an unreachable host could have the key
+	// generate the backup key only if no unreachable host could have one
+	case len(lacking) == 0 && needsBackupKey && unreachable == 0:
 		digest, err := k.makeBackupKey()
 		if err != nil {
 			return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the backup key: " +
@@ -205,8 +207,8 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 	return keys, problems
 }
 
-// fillFromBackup takes the files that no host has from the backup being restored. It returns the paths that the backup
-// lacks too.
+// fillFromBackup takes the key files that no host has from the backup being restored. It returns the paths of the files
+// that the backup lacks too.
 func (k *keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 	// etcd hosts may have a CA certificate whose key was lost with the control planes
 	for name := range keys.Certificates {

@@ -81,7 +81,7 @@ func factsWithKeys(held map[string][]byte) facts.Host {
 	return facts.Host{Kubernetes: f}
 }
 
-// without returns a copy of held without the given paths.
+// without returns a copy of a map of files without the given paths.
 func without(held map[string][]byte, paths ...string) map[string][]byte {
 	held = maps.Clone(held)
 	for _, p := range paths {
@@ -109,7 +109,8 @@ func TestSee(t *testing.T) {
 		name  string
 		more  string
 		hosts map[string]facts.Host
-		// known and shared are the expected numbers of CAs and shared files. made is true if they are newly generated.
+		// The fields known and shared are the expected numbers of CAs and shared key files. The field made is true if
+		// the keys must be newly generated.
 		known, shared int
 		made          bool
 		blocks        string // substring of a blocking problem
@@ -206,7 +207,7 @@ func TestSee(t *testing.T) {
 	}
 }
 
-// Generated keys are kept until the hosts have them, and another plan does not generate new ones.
+// Generated keys are kept until the hosts have them, and planning again does not generate new keys.
 func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	c := ringCluster(t, "")
 	k := newKeyring(machines{}.fetch)
@@ -239,7 +240,8 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	}
 }
 
-// ring returns the keyring of a running cluster, with the hosts' planned resources authorized.
+// ring returns the keyring of a running cluster, set up so that hosts may request the certificates and secrets in their
+// planned steps.
 func ring(t *testing.T, at machines, fetch func(context.Context, string) (map[string][]byte, error)) *keyring {
 	t.Helper()
 	c := ringCluster(t, "")

@@ -14,10 +14,11 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// This file holds the parts of the keyring that read keys from the key record.
+// This file holds the keyring methods that use the key record, the file on control planes that stores keys and their
+// rotation state.
 
-// firstRecord creates the key record of a new cluster. A record is needed only if the cluster file asks for something
-// other than first-generation keys that Kubewright generates.
+// firstRecord creates the key rotation state of a new cluster. That state is needed only if the cluster file asks for
+// something other than first-generation keys that Kubewright generates.
 func (k *keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	for _, name := range rotation.Names() {
 		problems = append(problems, unusableCA(c, name, time.Now())...)
@@ -34,8 +35,8 @@ func (k *keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	return nil
 }
 
-// fillFromRecord fills in the keys that the record controls. Only the encryption configuration may be edited manually,
-// and only between rotations; the version on the hosts then takes precedence.
+// fillFromRecord adds the keys that are stored in the key rotation state file. Only the encryption configuration may be
+// edited manually, and only between rotations; the version on the hosts then takes precedence.
 func (k *keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (problems []plan.Finding) {
 	maps.Copy(k.digests, k.state.Files)
 	maps.Copy(keys.Shared, k.state.Files)
@@ -64,8 +65,8 @@ func (k *keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 }
 
 // encrypts reports whether the API servers currently have an encryption configuration. The cluster file decides only if
-// the hosts give no evidence either way, because wrongly omitting the configuration would delete the key. saved holds
-// the files of a backup that is being restored.
+// the hosts give no evidence either way, because wrongly omitting the configuration would delete the key. The last
+// argument holds the files of a backup that is being restored.
 func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.State, saved map[string][]byte) bool {
 	const path = rotation.EncryptionConfig
 	recorded, without := keys.Key(rotation.Encryption).Recorded(), saved != nil
@@ -83,7 +84,7 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 	return saved[path] != nil || !without && c.Encrypts()
 }
 
-// recorded returns the content of a file that the record controls.
+// recorded returns the content of a key file as stored in the key rotation state.
 func (k *keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 	record, err := k.record.current(ctx)
 	if err != nil {
@@ -93,8 +94,8 @@ func (k *keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 	return contents[path], err
 }
 
-// live returns the current content of a key file, from which its rotation starts. It returns nil for the encryption
-// configuration of a cluster without encryption.
+// live returns the current content of a key file, which is the starting point for rotating that key. It returns nil for
+// the encryption configuration of a cluster without encryption.
 func (k *keyring) live(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	known, digest := k.caCertificates, k.digests[path]

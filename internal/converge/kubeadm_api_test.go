@@ -68,7 +68,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects: // only deletes objects
+	case kubeapi.Objects: // this resource only deletes objects
 		return nil
 	}
 	t.Fatalf("the test does not handle %s", r.ID())

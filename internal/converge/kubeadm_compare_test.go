@@ -14,14 +14,15 @@ import (
 // difference is one difference between a cluster built by kubeadm and one built by Kubewright. Each entry in the table
 // of differences has a reason.
 type difference struct {
-	// of names a file or an object as in clusterContents, such as "ConfigMap kube-system/coredns". In the table it may
-	// also be a file pattern (path.Match), or everyObject, which covers every object that both clusters have.
+	// The field "of" names a file or an object, such as "ConfigMap kube-system/coredns". In the table of expected
+	// differences it may also be a file pattern (path.Match), or everyObject, which covers every object that both
+	// clusters have.
 	of string
 	// field is the location within the file or object: "spec.replicas", "metadata.labels[k8s-app]", or a flag such as
 	// "--quota-backend-bytes". It is empty for the whole file or object.
 	field string
-	// kubeadm and ours are the two values: strings verbatim, anything else as JSON, and empty if absent. In the table,
-	// anyValue matches any non-empty value.
+	// These fields hold the value in kubeadm's cluster and in Kubewright's: strings verbatim, anything else as JSON,
+	// and empty if absent. In the table of expected differences, anyValue matches any non-empty value.
 	kubeadm, ours string
 	why           string
 }
@@ -29,9 +30,9 @@ type difference struct {
 const (
 	// everyObject matches the objects that come from manifests.
 	everyObject = "every object except Nodes and Secrets"
-	// anyValue stands for a value that is too long for the table, or that varies.
+	// anyValue is a wildcard in the table of expected differences, for a value that is too long or that varies.
 	anyValue = "…"
-	// whole is the value of a file or object that only one side has.
+	// whole is the value shown for a file or object that exists in only one of the two compared clusters.
 	whole = "present"
 )
 
@@ -62,8 +63,8 @@ func union[M ~map[string]V, V any](a, b M) []string {
 	return slices.Sorted(maps.Keys(both))
 }
 
-// compare finds the fields that differ. A subtree that only one side has counts as one difference, except for labels
-// and annotations.
+// compare finds the fields that differ between kubeadm's value and Kubewright's. A subtree that only one value has
+// counts as one difference, except for labels and annotations.
 func compare(field string, kubeadms, ours any, found func(field, kubeadms, ours string)) {
 	if isEmpty(kubeadms) && isEmpty(ours) {
 		return
@@ -95,7 +96,7 @@ func isEmpty(value any) bool {
 	return false
 }
 
-// simple matches the field names that need no brackets.
+// simple matches the field names that can appear in a field path without brackets.
 var simple = regexp.MustCompile(`^[a-zA-Z0-9_-]+$`)
 
 // within returns the path of a nested field. Flags are named without their parent.
@@ -149,7 +150,7 @@ func isFlag(item any) bool {
 	return ok && strings.HasPrefix(s, "--")
 }
 
-// asText formats a value as it appears in the table.
+// asText formats a value as it appears in the table of differences from kubeadm.
 func asText(value any) string {
 	if isEmpty(value) {
 		return ""
@@ -161,11 +162,11 @@ func asText(value any) string {
 	return string(b)
 }
 
-// unexplained checks a table against the actual differences between two clusters. It reports differences without a
-// reason in the table, and rows that are not true.
+// unexplained compares the table of expected differences with the actual differences between two clusters. It returns
+// the differences that the table lacks, and the table rows that do not match reality.
 func unexplained(kubeadms, ours clusterContents, table []difference) []string {
 	var wrong []string
-	so := make([]map[string]bool, len(table)) // the files and objects for which each row is true
+	so := make([]map[string]bool, len(table)) // for each table row, the files and objects that match it
 	for _, d := range differences(kubeadms, ours) {
 		at := slices.IndexFunc(table, func(row difference) bool { return row.field == d.field && row.covers(d.of) })
 		if at < 0 {
@@ -198,7 +199,7 @@ func unexplained(kubeadms, ours clusterContents, table []difference) []string {
 	return wrong
 }
 
-// covers reports whether a row of the table applies to the named file or object.
+// covers reports whether a row in the table of expected differences applies to the named file or object.
 func (d difference) covers(name string) bool {
 	if d.of == everyObject {
 		return !strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "Node ") && !strings.HasPrefix(name, "Secret ")
@@ -257,7 +258,7 @@ func TestUnexplained(t *testing.T) {
 	if wrong := unexplained(kubeadms, ours, table); len(wrong) > 0 {
 		t.Errorf("a correct table is reported as wrong:\n%s", strings.Join(wrong, "\n"))
 	}
-	for i, row := range table { // every row is needed, and its values must match
+	for i, row := range table { // removing a table row, or changing its values, must be reported
 		if len(unexplained(kubeadms, ours, slices.Delete(slices.Clone(table), i, i+1))) == 0 {
 			t.Errorf("removing %s is not reported", row)
 		}
@@ -286,7 +287,7 @@ func TestUnexplained(t *testing.T) {
 			t.Errorf("got %q, want %q", wrong, tt.want)
 		}
 	}
-	ours["/b"] = kubeadms["/b"] // the row for all files is no longer true for this one
+	ours["/b"] = kubeadms["/b"] // the table row that covers all files no longer matches this file
 	if wrong, want := unexplained(kubeadms, ours, table[1:]),
 		`/? --x (kubeadm: "1", ours: "…") is in the table, but is not true for /b`; !slices.Equal(wrong,
 		[]string{want}) {

@@ -39,7 +39,8 @@ var kubeadmDirs = []string{"/etc/kubernetes", "/var/lib/kubelet"}
 // release is a minor release of Kubernetes.
 type release struct {
 	minor string
-	// images holds old and new pairs that turn the bundle from everything into a bundle of this release.
+	// images holds pairs of old and new strings that convert the image names of the default test bundle to those of
+	// this Kubernetes release.
 	images []string
 	// etcd is the etcd image tag that kubeadm uses by default. Bundles have a newer one.
 	etcd string
@@ -93,7 +94,7 @@ func leftByKubeadm(t *testing.T, r release) clusterContents {
 	return l
 }
 
-// addFile adds a file of cp1.
+// addFile decodes a file from control plane cp1 and adds it to the cluster contents.
 func (l clusterContents) addFile(t *testing.T, d decoder, file string, mode fs.FileMode, content []byte) {
 	t.Helper()
 	fields, err := d.file(file, content)

@@ -79,7 +79,7 @@ func publicPart(content []byte) (map[string]any, error) {
 		"dnsNames": sorted(c.DNSNames), "addresses": sorted(addresses), "usages": sorted(usages),
 		"keyUsage": strings.Join(slices.Sorted(slices.Values(uses)), ", "), "isAuthority": c.IsCA,
 		"algorithm": algorithm(c.PublicKey), "signature": c.SignatureAlgorithm.String(),
-		// both tools backdate the start slightly
+		// kubeadm and Kubewright both backdate the start of the validity slightly
 		"validity": c.NotAfter.Sub(c.NotBefore).Truncate(24 * time.Hour).String(),
 	}, nil
 }

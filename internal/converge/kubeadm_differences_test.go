@@ -1,6 +1,6 @@
 package converge
 
-// flexVolume is the reason for the differences that exist in only one minor version.
+// flexVolume explains the differences from kubeadm that concern FlexVolume, which exist in only one minor version.
 const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"
 
 // deliberate returns the table of differences from a kubeadm cluster, each with its reason. The page

@@ -9,14 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// differencesPage is the manual page that lists the differences from kubeadm. Everything after the line that starts
-// with generated is generated from the table.
+// differencesPage is the manual page that lists the differences from kubeadm. Everything after its marker line is
+// generated from the table of expected differences.
 const (
 	differencesPage = "../../docs/reference/kubeadm-differences.md"
 	generated       = "<!-- From here on"
 )
 
-// The page must match the table. TestLikeKubeadm checks that the table is true.
+// The manual page must match the table of differences from kubeadm. TestLikeKubeadm checks that the table is accurate.
 func TestKubeadmDifferencesPage(t *testing.T) {
 	content, err := os.ReadFile(differencesPage)
 	if err != nil {
@@ -29,7 +29,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 	want := head + generated +
 		", this page is generated from the table in internal/converge/kubeadm_differences_test.go: go test " +
 		"./internal/converge -run TestKubeadmDifferencesPage -update -->\n" +
-		// the manual uses documentation addresses only
+		// The manual uses only IP addresses that are reserved for documentation.
 		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.")
 	if *update {
 		if err := os.WriteFile(differencesPage, []byte(want), 0o644); err != nil {
@@ -43,8 +43,8 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 	}
 }
 
-// inMarkdown renders the table: first the differing fields by file or object, then the files and objects that only one
-// tool creates.
+// inMarkdown renders the table of differences from kubeadm: first the differing fields by file or object, then the
+// files and objects that only one tool creates.
 func inMarkdown(table []difference) string {
 	var b strings.Builder
 	section, of := "", ""

@@ -20,8 +20,8 @@ func hostsToRemove(c *cluster.Cluster, hosts map[string]facts.Host, forget []str
 	return left
 }
 
-// notInFile returns the hosts that are in the inventory but not in the cluster file, by name. It omits the hosts in
-// forget, and machines that are in the file under another name.
+// notInFile returns the hosts that are in the stored inventory but not in the cluster file, by name. It omits hosts
+// that the user asked to forget, and machines that are in the file under another name.
 func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	known, staying := mergedInventory(hosts), machinesInFile(c, hosts)
 	for _, h := range c.Hosts {
@@ -33,8 +33,8 @@ func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 	return known
 }
 
-// mergedInventory merges the inventories of the hosts, by host name. Session.Facts has already removed the untrusted
-// inventories.
+// mergedInventory merges the host lists (inventories) stored on the hosts into one map by host name. Session.Facts has
+// already removed the untrusted inventories.
 func mergedInventory(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	known := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -56,8 +56,8 @@ func hostFromInventory(h facts.InventoryHost) v1alpha1.Host {
 		Bastion: h.Bastion, Key: h.Key}}
 }
 
-// connectDeparting connects to the hosts that were removed from the cluster file, and disconnects from those that have
-// since been removed from the cluster.
+// connectDeparting connects to the hosts that are no longer in the cluster file but still in the cluster, and
+// disconnects from hosts whose removal has finished.
 func (s *Session) connectDeparting(ctx context.Context) error {
 	hosts, _ := s.fileHosts()
 	left := hostsToRemove(s.o.Cluster, hosts, s.o.Forget)
@@ -90,7 +90,7 @@ func (s *Session) connectDeparting(ctx context.Context) error {
 			return
 		}
 		defer m.release()
-		_ = s.fleet.ensure(ctx, m) // the error is stored in the member
+		_ = s.fleet.ensure(ctx, m) // the error is stored in m.err
 	})
 }
 
@@ -137,8 +137,8 @@ func (s *Session) leavers(id string) []facts.Leaver {
 	return list
 }
 
-// removalConditions returns a condition for every step that removes the host. All must hold before the host is recorded
-// as removed. known is false if no step removes the host.
+// removalConditions returns a completion condition for every step that removes the host from the cluster. All
+// conditions must hold before the host is recorded as removed. The boolean is false if no step removes the host.
 func removalConditions(steps []plan.Step, host string) (done []plan.Condition, known bool) {
 	for _, s := range steps {
 		if s.Leaves == host {

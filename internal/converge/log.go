@@ -28,7 +28,7 @@ type LogRequest struct {
 	Lines int
 	// Previous selects the container instance that exited last.
 	Previous bool
-	// After is the position at which an earlier read ended.
+	// After is the log position from which to continue, as returned by an earlier read.
 	After string
 }
 

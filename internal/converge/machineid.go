@@ -16,7 +16,7 @@ import (
 type machineIDs struct {
 	cluster *cluster.Cluster
 	hosts   map[string]facts.Host
-	known   map[string]facts.InventoryHost // by name
+	known   map[string]facts.InventoryHost // inventory entries, by host name
 	owners  map[string][]string            // names in the inventory, by machine ID
 }
 
@@ -43,8 +43,8 @@ func (m machineIDs) effectiveID(h v1alpha1.Host) string {
 	return reported
 }
 
-// disputed returns the host whose machine ID a worker reports, unless a rename explains it: the worker has that host's
-// address, or both are workers and the name and the address changed together.
+// disputed reports whether a worker claims the machine ID of another host, and returns that host. A rename is not a
+// dispute: the worker has that host's address, or both are workers and the name and the address changed together.
 func (m machineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disputed bool) {
 	machine := m.hosts[h.Name].Identity.Machine
 	own := m.known[h.Name]
@@ -62,7 +62,7 @@ func (m machineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 		stays != nil && stays.Address == owner.Address
 }
 
-// conflicts blocks the plan if a disputed machine ID belongs to a host that was removed from the cluster file. If the
+// conflicts blocks the plan if a worker claims the machine ID of a host that was removed from the cluster file. If the
 // machine really moved, removing the old host and adding the new one at the same time would break its node.
 func (m machineIDs) conflicts(forget []string) []plan.Finding {
 	var list []plan.Finding

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// removalCount counts the hosts being removed, and the total.
+// removalCount holds the number of hosts being removed and the total number of hosts.
 type removalCount struct{ removed, total int }
 
 func (s *removalCount) count(leaves bool) {

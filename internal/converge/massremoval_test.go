@@ -116,7 +116,7 @@ func TestManyLeave(t *testing.T) {
 				c.loss != "" && problems[0].Loss != c.loss {
 				t.Errorf("got %+v", problems)
 			}
-			// Hosts that no step removes do not count.
+			// Hosts that no step removes do not count toward the limit on removed hosts.
 			if problems := guardMassRemoval(model, hosts, forget, leavers, nil); len(problems) > 0 {
 				t.Errorf("unexpected problems without steps: %v", problems)
 			}
@@ -124,7 +124,7 @@ func TestManyLeave(t *testing.T) {
 	}
 }
 
-// An override covers only the losses in the plan that the user confirmed, not those in later plans.
+// --force overrides only the destructive effects in the plan that the user confirmed, not those in later plans.
 func TestOverride(t *testing.T) {
 	hard := plan.Finding{Message: "two clusters", Blocks: true}
 	many := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}

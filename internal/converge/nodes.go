@@ -26,8 +26,8 @@ type UnknownNodeError struct {
 
 func (e *UnknownNodeError) Error() string { return "the cluster has no node " + e.Name }
 
-// withAPI calls do on the first control plane whose API server is ready. If the connection to that host is lost, it
-// tries the next one.
+// withAPI calls the given function for the first control plane whose API server is ready. If the connection to that
+// host is lost, it tries the next control plane.
 func (s *Session) withAPI(ctx context.Context, do func(client *agent.Client, from v1alpha1.Host,
 	api kubeapi.API) error) error {
 	hosts, missing := s.Facts()
@@ -69,8 +69,8 @@ func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
 	return nodes, err
 }
 
-// Drain cordons a node on the user's behalf and evicts its Pods, waiting at most timeout. It takes the locks. ask is
-// called first with a plan that shows what will happen to the Pods.
+// Drain cordons a node on the user's behalf and evicts its Pods, within the timeout. It takes the host locks. It first
+// calls the ask callback to confirm a plan that shows what will happen to the Pods.
 func (s *Session) Drain(ctx context.Context, node string, timeout time.Duration, ask func(*plan.Plan) error) error {
 	return s.finalError(ctx, s.onNode(ctx, node, "drain "+node, func(api kubeapi.API) []resource.Resource {
 		// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
@@ -79,8 +79,8 @@ func (s *Session) Drain(ctx context.Context, node string, timeout time.Duration,
 	}, ask))
 }
 
-// Cordon marks a node unschedulable or schedulable. It takes the locks. ask is called first with the plan, which may be
-// empty.
+// Cordon marks a node unschedulable or schedulable. It takes the host locks. It first calls the ask callback to confirm
+// the plan, which may be empty.
 func (s *Session) Cordon(ctx context.Context, node string, cordoned bool, ask func(*plan.Plan) error) error {
 	name := "cordon "
 	if !cordoned {
@@ -142,7 +142,8 @@ func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan st
 	return nil
 }
 
-// planSteps plans a subset of the steps of their hosts. It does not remove anything else that it finds on those hosts.
+// planSteps computes a plan for only the given steps. Unlike a full plan, it does not prune other resources that it
+// finds on their hosts.
 func (s *Session) planSteps(ctx context.Context, steps []plan.Step) (*plan.Plan, error) {
 	s.blobs.addSteps(steps)
 	in := plan.Input{Steps: steps, Found: map[string]plan.Difference{}}

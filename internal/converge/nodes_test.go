@@ -37,7 +37,7 @@ type singleHost struct {
 	machine *fake.Machine
 	*converge.Session
 	authority string
-	onEvent   func(event.Event) // may be nil
+	onEvent   func(event.Event) // optional callback for each event
 
 	mu     sync.Mutex
 	events []event.Event

@@ -43,7 +43,8 @@ func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	return before
 }
 
-// implied returns the steps that must be done whenever c holds, whichever of its steps satisfied it.
+// implied returns the steps that must be done whenever a condition holds, whichever of the condition's steps satisfied
+// it.
 func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Condition) map[plan.StepID]bool {
 	by := map[plan.StepID]int{}
 	for _, id := range c.Of {
@@ -74,7 +75,7 @@ func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Co
 			all = append(all, plan.Condition{Of: []plan.StepID{id}})
 		}
 	}
-	// of two equivalent conditions, keep the simpler one
+	// Of two equivalent conditions, keep the condition with fewer steps.
 	slices.SortStableFunc(all, func(a, b plan.Condition) int { return len(b.Of) - len(a.Of) })
 	for i := 0; i < len(all); {
 		others := map[plan.StepID]bool{}
@@ -152,7 +153,8 @@ func describe(host string, conditions []plan.Condition) []string {
 
 // recorded is a cluster whose step order is recorded in testdata/order.
 type recorded struct {
-	// stage is the stage of a rotation of all keys, which are distrusted. It is empty if there is no rotation.
+	// stage is the key rotation stage that all keys are in; the old keys are marked as distrusted. It is empty if there
+	// is no rotation.
 	stage   rotation.Stage
 	file    string
 	is      map[string]facts.Kubernetes
@@ -175,7 +177,7 @@ func (r recorded) input(t *testing.T) Input {
 	return w
 }
 
-// topologies returns all recorded clusters, by name.
+// topologies returns, by name, all test clusters whose step order is recorded in testdata/order.
 func topologies(t *testing.T) map[string]recorded {
 	t.Helper()
 	plane, worker := runningHosts(t)
@@ -185,7 +187,7 @@ func topologies(t *testing.T) map[string]recorded {
 	serves := plane
 	serves.Etcd, serves.Manifests = facts.Etcd{},
 		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
-	// running returns the hosts of a running cluster. members gives the addresses of the etcd members.
+	// running returns the hosts of a running cluster whose etcd members have the given addresses.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
 		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
 		withEtcdMembers(is, members)
@@ -200,7 +202,7 @@ func topologies(t *testing.T) map[string]recorded {
 	threeAndTwo := planesFile + workerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	events := running(plane, beside)
 	eventsOn(events, map[string]string{"cp1": "10.0.0.11"})
-	alone := plane // without a Node object
+	alone := plane // a control plane without a Node object
 	alone.Joined = false
 	version := func(k facts.Kubernetes, v string) facts.Kubernetes {
 		k.Manifests = maps.Clone(k.Manifests)
@@ -208,8 +210,8 @@ func topologies(t *testing.T) map[string]recorded {
 		return k
 	}
 	older, olderServes := version(plane, "v1.37.0"), version(serves, "v1.37.0")
-	// minor returns a cluster in an upgrade from 1.36 to 1.37, whose API servers run version api and emulate version
-	// as.
+	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
+	// API servers.
 	minor := func(api, as string) map[string]facts.Kubernetes {
 		is := running(version(plane, api), beside)
 		for name, k := range is {
@@ -240,7 +242,7 @@ func topologies(t *testing.T) map[string]recorded {
 	unpinned := running(plane, beside)
 	for name, k := range unpinned {
 		k.Kubelet, k.Checkpoints = true, defaultCheckpoints()
-		if name == "w1" { // an earlier apply got this far
+		if name == "w1" { // an earlier apply stopped this kubelet and removed its CPU checkpoint
 			k.Kubelet, k.Checkpoints.Down, k.Checkpoints.CPU = false, true, facts.Checkpoint{}
 		}
 		unpinned[name] = k
@@ -337,13 +339,15 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// A goal without a provider holds trivially, so a forgotten provider would go unnoticed.
+// A goal (a named prerequisite of steps) counts as met if no step provides it, so this test checks that every needed
+// goal is provided by some step.
 func TestGoalsAreProvided(t *testing.T) {
 	needed, provided := map[string]bool{}, map[string]bool{}
 	for _, r := range topologies(t) {
 		w := r.input(t)
 		steps, _ := w.build(everything(), w.contents())
-		delete(w.Hosts, "cp3") // some goals are provided only by the placeholder of an unreachable host
+		// some prerequisites are provided only by the placeholder step of an unreachable host
+		delete(w.Hosts, "cp3")
 		without, _ := w.build(everything(), w.contents())
 		for _, s := range append(steps, without...) {
 			for _, g := range s.Needs {
@@ -366,7 +370,7 @@ func TestGoalsAreProvided(t *testing.T) {
 	}
 }
 
-// rotating wraps see so that all keys are at the given rotation stage.
+// rotating wraps a function that loads keys, so that all keys are at the given rotation stage.
 func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (Keys, []plan.Finding) {
 	return func() (Keys, []plan.Finding) {
 		keys, problems := see()
@@ -384,7 +388,7 @@ func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (K
 	}
 }
 
-// A rotation can wait for weeks, so it must combine with every other change.
+// A key rotation can wait for weeks, so it must work together with every other cluster change.
 func TestOrderBesideRotations(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
@@ -398,7 +402,7 @@ func TestOrderBesideRotations(t *testing.T) {
 	}
 }
 
-// Installing, keeping and removing Calico combines with every other change.
+// Installing, keeping and removing Calico must work together with every other cluster change.
 func TestOrderWithCalico(t *testing.T) {
 	b := everything()
 	for _, name := range []string{"node", "cni", "kube-controllers", "typha"} {
@@ -430,8 +434,8 @@ func TestOrderWithCalico(t *testing.T) {
 	}
 }
 
-// A runtime change combines with every other change, whichever kubelets are down. A host never counts as unhealthy
-// merely because its runtime has yet to change.
+// Changing the container runtime must work together with every other cluster change, whichever kubelets are down. A
+// host never counts as unhealthy merely because its runtime has yet to change.
 func TestOrderWhileRuntimesChange(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {

@@ -8,7 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// A voter that is not in the cluster file raises the quorum that a restart must preserve; a learner does not.
+// A voting etcd member that is not in the cluster file raises the quorum that a restart must preserve; a learner does
+// not.
 func TestOutagesCountAllVoters(t *testing.T) {
 	for name, c := range map[string]struct {
 		extra          []facts.EtcdMember

@@ -8,8 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// unreachableSteps returns a placeholder for each unreachable host that withholds goals. The engine fails all steps of
-// such a host, so these goals do not hold merely because their provider is missing.
+// unreachableSteps returns a placeholder step for each unreachable host that would provide goals, the named
+// prerequisites that other steps wait for. The placeholder fails like every step of an unreachable host, so a goal does
+// not count as met merely because no step provides it.
 func unreachableSteps(c component.Context) []plan.Step {
 	var steps []plan.Step
 	for _, h := range c.Cluster.Hosts {
@@ -23,7 +24,7 @@ func unreachableSteps(c component.Context) []plan.Step {
 	return steps
 }
 
-// addPlaceholders adds an empty step for each step of an unreachable host that a condition refers to.
+// addPlaceholders adds an empty step for each step on an unreachable host that another step depends on.
 func addPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
 	known := map[plan.StepID]bool{}
 	for _, s := range steps {
@@ -45,9 +46,10 @@ func addPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step
 // omissions holds the hosts for which a component may have left out steps.
 type omissions map[string]bool
 
-// note records the result of one component. A component that is blocked on one host may have returned early, so it is
-// trusted only on the hosts for which it returned a step. A blocker that --force can override comes with all steps, and
-// one that concerns the whole cluster stops every step anyway.
+// note records the hosts for which one component may have left out steps. A component that is blocked on one host may
+// have returned early, so its result counts as complete only for hosts that got a step. Two kinds of blocking findings
+// are ignored: with one that --force can override, all steps are still returned, and a cluster-wide one stops every
+// step anyway.
 func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.Finding) {
 	if !slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks && f.Host != "" && f.Loss == "" }) {
 		return
@@ -61,7 +63,7 @@ func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.
 	}
 }
 
-// steps returns the placeholders that prevent cleanup on those hosts.
+// steps returns placeholder steps that prevent pruning on hosts whose list of steps may be incomplete.
 func (o omissions) steps(c component.Context) []plan.Step {
 	var steps []plan.Step
 	for _, h := range c.Cluster.Hosts {

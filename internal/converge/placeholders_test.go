@@ -20,7 +20,7 @@ func TestNoCleanupAfterAnError(t *testing.T) {
 	}
 }
 
-// Unreachable hosts count against the goals that need them.
+// A prerequisite that depends on an unreachable host must not count as met.
 func TestUnreachableHostsWithholdGoals(t *testing.T) {
 	w := topologies(t)["running, etcd for events is added"].input(t)
 	delete(w.Hosts, "e1")

@@ -22,10 +22,10 @@ import (
 // podProbes holds the raw results of probing the Pod network.
 type podProbes struct {
 	targets kubeapi.PodTargets
-	// nodes lists the nodes that were probed, and found holds the result from each.
+	// The nodes field lists the nodes that were probed, and the found field holds each node's result.
 	nodes []string
 	found map[string]resource.Found
-	// why is the reason why no node was probed.
+	// The why field holds the reason if no node was probed.
 	why string
 }
 
@@ -46,7 +46,7 @@ func (s *Session) queryPodTargets(ctx context.Context) (targets kubeapi.PodTarge
 }
 
 // probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
-// probes a sample of the nodes, preferring those in first.
+// probes a sample of the nodes, preferring the nodes named in the last argument.
 func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
@@ -54,7 +54,7 @@ func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[
 	var err error
 	if v.probes.targets, err = s.queryPodTargets(limited); err != nil {
 		v.probes.why = fmt.Sprintf("cannot list Pods: %v", err)
-		// other findings give the cause
+		// Keep the message short: other findings explain why the API is unreachable.
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
 			v.probes.why = "no API server is ready"
 		}
@@ -164,8 +164,8 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 	return err
 }
 
-// awaitPods probes until every node that ever failed passes, or until settleTime has elapsed. It reports once what it
-// is waiting for.
+// awaitPods probes the Pod network until every node that ever failed passes, or until settleTime has elapsed. It tells
+// the user once what it is waiting for.
 func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
 	tell func(host, message string),
 ) error {

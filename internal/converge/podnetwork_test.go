@@ -27,13 +27,13 @@ func podOn(name, node string, at ...string) kubeapi.PodTarget {
 	return p
 }
 
-// coreDNS returns the Pods of the test world: two CoreDNS Pods on two nodes.
+// coreDNS returns the Pods of the simulated cluster: two CoreDNS Pods on two nodes.
 func coreDNS() []kubeapi.PodTarget {
 	return []kubeapi.PodTarget{podOn("coredns-a", "w1", "10.244.3.2:53"), podOn("coredns-b", "w2", "10.244.4.2:53")}
 }
 
-// probeFrom sets the probe results. Each node in pods has a Pod that reaches all targets except those of the listed
-// kinds.
+// probeFrom sets the Pod network probe results. Each given node has a Pod that reaches all targets except those of the
+// listed kinds.
 func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
 	w.probes.nodes, w.probes.found = nil, map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
@@ -164,7 +164,8 @@ func TestSampledNodes(t *testing.T) {
 	}
 }
 
-// A failure on one node of a large cluster is waited for, even though each attempt samples different nodes.
+// Apply keeps waiting for a node whose Pod network fails, even in a large cluster where each attempt probes a different
+// sample of nodes.
 func TestAwaitPods(t *testing.T) {
 	const broken = "n150"
 	id := container.PodReachReport{}.ID()
@@ -181,12 +182,13 @@ func TestAwaitPods(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name string
-		// until is how long the node stays broken.
+		// The until field is how long the node's Pod network stays broken.
 		until time.Duration
-		// then and always are optional functions that modify the simulated cluster. The test calls then in every
-		// attempt except the first, and calls always in every attempt.
+		// These optional callbacks modify the simulated cluster. The "then" callback runs in every probe attempt except
+		// the first, and the "always" callback runs in every attempt.
 		then, always func(w *world)
-		// least and most bound the duration. want is a substring of the error, if there is one.
+		// The fields least and most are the bounds of the expected wait. The field want is a substring of the expected
+		// error, if any.
 		least, most time.Duration
 		want        string
 	}{
@@ -223,7 +225,7 @@ func TestAwaitPods(t *testing.T) {
 					}
 					w.probes.why = ""
 					w.probeFrom("kube-system", pods)
-					// the first sample happens to include the broken node
+					// The first sample of probed nodes happens to include the broken node.
 					w.probes.nodes = sampleNodes(names, first, attempts-1)
 					if c.until > 0 && !slices.Contains(w.probes.nodes, broken) {
 						t.Errorf("attempt %d does not probe the broken node", attempts)

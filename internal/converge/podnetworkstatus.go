@@ -82,8 +82,8 @@ type target struct {
 }
 
 const (
-	// maxProbedNodes limits the number of probed nodes. A cluster-wide fault also shows in a sample, and the next probe
-	// picks different nodes.
+	// maxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
+	// in a sample, and the next probe picks different nodes.
 	maxProbedNodes = 64
 	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
 	maxPodTargets = 2
@@ -92,8 +92,8 @@ const (
 	dnsPort        = 53
 )
 
-// sampleNodes returns the nodes to probe: all of them or, in a large cluster, those in first followed by others spread
-// evenly over the list. turn sets the offset of that spread.
+// sampleNodes returns the nodes to probe: all nodes or, in a large cluster, the preferred nodes followed by others
+// spread evenly over the list. The last argument shifts which of the other nodes are picked.
 func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
 	if len(nodes) <= maxProbedNodes {
 		return nodes
@@ -175,7 +175,8 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	return s
 }
 
-// countReached counts the targets that the Pods of a node reached, and records those that they missed.
+// countReached counts the probe targets that the Pods of a node reached, and records the targets that they could not
+// reach.
 func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
 	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
 		DNSCacheTarget: {}}
@@ -253,8 +254,8 @@ func (m MissedTarget) text() string {
 	return fmt.Sprintf("Pods on this node cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
 }
 
-// podNetworkCause returns the likely cause of a missed target and its remedy, judging by which other targets were
-// missed.
+// podNetworkCause returns the likely reason why Pods cannot reach a probe target, and its remedy, judging by which
+// other targets are unreachable.
 func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:

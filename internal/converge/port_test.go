@@ -19,7 +19,7 @@ func declared(c *cluster.Cluster) component.Context {
 	return component.Context{Cluster: c, All: Input{}.contents()}
 }
 
-// twoHosts returns a cluster of cp1 and w1. more is appended to its cluster file.
+// twoHosts returns a cluster of the hosts cp1 and w1, with the given text appended to its cluster file.
 func twoHosts(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
@@ -75,7 +75,7 @@ func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 func TestOpenPorts(t *testing.T) {
 	for _, c := range []struct {
 		name, more  string
-		has, hasNot []string // on cp1
+		has, hasNot []string // ports that must and must not be open on cp1
 	}{
 		{"defaults", "", []string{"6443/tcp", "8472/udp", "10250/tcp"}, nil},
 		{"custom API port", "apiServer: {port: 7443}\n", []string{"7443/tcp"}, []string{"6443/tcp"}},
@@ -114,8 +114,8 @@ func TestOpenPorts(t *testing.T) {
 	}
 }
 
-// A component that is about to be removed stays reachable until it is gone. Otherwise etcd members would lose their
-// quorum, and clients would be cut off from an API server that is still in use.
+// The firewall ports of a component that is about to be removed stay open until it is gone. Otherwise etcd members
+// would lose their quorum, and clients would be cut off from an API server that is still in use.
 func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 	static := func(k facts.Kubernetes) facts.Host { return facts.Host{Kubernetes: k} }
 	for _, c := range []struct {

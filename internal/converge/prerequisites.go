@@ -16,7 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// ToInstall returns the components that the user still had to install when the last plan was made.
+// ToInstall returns the components, such as a network plugin, that the user still had to install when the last plan was
+// made.
 func (s *Session) ToInstall() []plan.Finding { return s.toInstall }
 
 // checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
@@ -28,7 +29,7 @@ func (s *Session) checkPrerequisites(ctx context.Context, hosts map[string]facts
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	nodes, _ := s.Nodes(limited) // the steps report an unreachable API
+	nodes, _ := s.Nodes(limited) // ignore the error: the plan's steps report an unreachable API
 	return toInstall(withInternalAddresses(s.o.Cluster, hosts), hosts, left.Missing(nodes))
 }
 
@@ -36,7 +37,7 @@ func (s *Session) checkPrerequisites(ctx context.Context, hosts map[string]facts
 func toInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubeapi.Prerequisites) []plan.Finding {
 	const install = "Install it now, then run \"kubewright status\". Use these values: "
 	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
-	if c.KubeProxy.Disabled { // the API's Service does not work yet
+	if c.KubeProxy.Disabled { // without kube-proxy, the Service default/kubernetes does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
 		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,
 			port)
@@ -82,8 +83,8 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	return fmt.Sprintf("; node MTU %d (before encapsulation)", slices.Min(all))
 }
 
-// addPrerequisiteFindings reports the components that the user still has to install. It returns the status without the
-// resulting faults, which would bury that finding.
+// addPrerequisiteFindings reports the components, such as a network plugin, that the user still has to install. It
+// returns the status without the node and add-on failures that their absence causes, which would bury that finding.
 func (v *statusData) addPrerequisiteFindings(f *findingList, s Status) Status {
 	var nodes []kubeapi.NodeFound
 	_ = v.api.Get(kubeapi.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// findings returns the warnings derived from the reports, in the order of the cluster file.
+// findings returns the pre-upgrade warnings derived from the hosts' reports, in the order of the cluster file.
 func (v preview) findings() []plan.Finding {
 	var list []plan.Finding
 	ending, reports := map[string]kubeapi.EndingAPI{}, v.reports()
@@ -70,7 +70,8 @@ func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	return list
 }
 
-// imageSize returns the disk space needed for the image layers that the target version has and version from does not.
+// imageSize returns the disk space needed for the image layers that the target version has and the given current
+// version does not.
 func (v preview) imageSize(from string) (size int64) {
 	has := map[string]bool{}
 	for _, version := range []string{from, v.to} {
@@ -115,7 +116,7 @@ func previewFailed(host, why string) plan.Finding {
 	return plan.Finding{Host: host, Careful: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 
-// removedAPIProblems reports the users of APIs that minor version to no longer serves.
+// removedAPIProblems reports clients that use APIs which the target minor version no longer serves.
 func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
 	var problems []plan.Finding
 	for _, name := range slices.Sorted(maps.Keys(ending)) {

@@ -78,7 +78,8 @@ func TestPreview(t *testing.T) {
 	}
 }
 
-// A setting that only an intermediate version rejects would stop the upgrade halfway.
+// A setting that only an intermediate Kubernetes version rejects must be reported in advance, because it would stop the
+// upgrade halfway.
 func TestSettingsOnTheWay(t *testing.T) {
 	w := runningAt(t, "v1.35.12",
 		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")

@@ -33,10 +33,10 @@ type EtcdRecovery struct {
 	Plan *plan.Plan
 }
 
-// RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on
-// host. It is for when most members are permanently lost, so it locks only the reachable hosts. ask is called with the
-// effects before anything changes. Once the member has been forced into a new cluster, an interrupt takes effect only
-// after the member runs with its normal configuration again.
+// RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on the
+// given host. It is for when most members are permanently lost, so it locks only the reachable hosts. It calls the ask
+// callback to confirm the effects before anything changes. Once the member has been forced into a new cluster, an
+// interrupt takes effect only after the member runs with its normal configuration again.
 func (s *Session) RecoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
 	ask func(EtcdRecovery) error) error {
 	return s.finalError(ctx, s.recoverEtcd(ctx, b, name, host, ask))
@@ -61,7 +61,8 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.connectDeparting(ctx); err != nil { // departing hosts may still have etcd members
+	// hosts removed from the cluster file may still have etcd members
+	if err := s.connectDeparting(ctx); err != nil {
 		return err
 	}
 	in, r, err := s.prepareRecovery(b, name, host)
@@ -87,8 +88,8 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 		return fmt.Errorf(
 			"%w\nFix this, then run the same command again before anything else; it resumes where it stopped", err)
 	}
-	// Ignore interrupts from here on: the member must not be left in a mode that drops all other members at every
-	// start.
+	// Ignore interrupts from here on: etcd must not be left with --force-new-cluster, which drops all other members at
+	// every start.
 	ctx = context.WithoutCancel(ctx)
 	settling, err := in.RestartNormally()
 	if err != nil {
@@ -101,8 +102,8 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	return s.finishRecovery(ctx, p, in)
 }
 
-// resumeRecovery finishes an interrupted recovery. The member is already the only one, but may still be configured to
-// force a new cluster.
+// resumeRecovery finishes an interrupted etcd recovery. The surviving member is already the only member, but may still
+// be configured to force a new cluster.
 func (s *Session) resumeRecovery(ctx context.Context, in etcd.RecoveryInput, r EtcdRecovery,
 	ask func(EtcdRecovery) error) error {
 	settling, err := in.RestartNormally()
@@ -219,9 +220,9 @@ func (s *Session) prepareRecovery(b *bundle.Bundle, name, host string) (etcd.Rec
 	return in, r, nil
 }
 
-// otherMemberHosts returns the reachable hosts, other than host, whose members will be stopped, and the unreachable
-// hosts that may have a member. Both are sorted by name. Candidates come from the surviving member's member list as
-// well as from the cluster file.
+// otherMemberHosts returns the reachable hosts whose etcd members a recovery will stop, and the unreachable hosts that
+// may have a member. Both lists are sorted by name. Candidates come from the surviving member's member list as well as
+// from the cluster file.
 func otherMemberHosts(c cluster.EtcdCluster, every map[string]facts.Host, host string, leavers []facts.Leaver) (ends,
 	unreachable []string) {
 	may := map[string]bool{}

@@ -48,8 +48,8 @@ func (s *Session) LastHealthy(ctx context.Context) (StoredConfig, error) {
 	return newest, nil
 }
 
-// StoredConfig reads the last applied cluster file from a host or, if healthy is true, the last one with which the
-// cluster was healthy. It takes no locks and changes nothing.
+// StoredConfig reads the last applied cluster file from a host or, if the healthy argument is true, the last file with
+// which the cluster was healthy. It takes no locks and changes nothing.
 func (s *Session) StoredConfig(ctx context.Context, host string, healthy bool) (StoredConfig, error) {
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]
@@ -154,7 +154,7 @@ func addressAndPort(address string, port int) string {
 type NamedFile struct {
 	// Field is the field of the cluster file, such as "files[0].source".
 	Field string
-	// Path is the value of that field.
+	// Path is the file's path as written in the cluster file.
 	Path string
 	// Lost describes the file's content, or says where a copy still exists.
 	Lost string

@@ -34,7 +34,7 @@ func renamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []stri
 			if !same || slices.Contains(forget, name) || stays != nil && stays.Address == was.Address {
 				continue
 			}
-			was.Left = false // the machine is back
+			was.Left = false // the machine was removed earlier but is in the cluster file again
 			all[h.Name] = was
 			break
 		}

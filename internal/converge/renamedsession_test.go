@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// withResets returns the simulation's components, plus a step that resets each departing host.
+// withResets returns the simulation's components, plus a step that resets each host being removed.
 func withResets(o *simOperator) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := o.components(1)(w)

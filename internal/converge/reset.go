@@ -39,9 +39,9 @@ func (s *Session) formerHosts() map[string]facts.InventoryHost {
 	return notInFile(s.o.Cluster, hosts, nil)
 }
 
-// Reset resets hosts in parallel, starting with those whose locks the run does not need. It takes the locks. Hosts that
-// are no longer in the cluster file are then removed from the inventory. If ctx is canceled, the operations in progress
-// on the hosts are completed.
+// Reset resets hosts in parallel, control-plane and etcd hosts last. It takes the host locks. Hosts that are no longer
+// in the cluster file are then removed from the inventory. If ctx is canceled, the operations in progress on the hosts
+// are completed.
 func (s *Session) Reset(ctx context.Context, names []string) error {
 	return s.finalError(ctx, s.resetAll(ctx, names))
 }
@@ -133,8 +133,8 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 	if s.o.Run.Waits != nil {
 		s.o.Run.Waits(resetWaits(names, coreHosts))
 	}
-	// Reset core hosts last. A reset may remove a host's lock, and another run could then take a majority while this
-	// one is still working.
+	// Reset control-plane and etcd hosts last. A reset may remove a host's lock, and another run could then lock a
+	// majority of these hosts while this run is still working.
 	err := r.each(ctx, func(name string) bool { return !coreHosts[name] })
 	if err == nil {
 		err = r.each(ctx, func(name string) bool { return coreHosts[name] })
@@ -165,7 +165,7 @@ func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 }
 
 // clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
-// nor the named hosts identify it, id is empty and unclear gives the reason.
+// nor the named hosts identify the cluster, the ID is empty and the second result gives the reason.
 func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
 	id, problems := identify(c, hosts, "")
 	if id != "" {
@@ -235,7 +235,7 @@ func checkKeysSurvive(c *cluster.Cluster, hosts map[string]facts.Host, names []s
 		if slices.Contains(names, name) {
 			last = append(last, name)
 		} else if h := c.Host(name); h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-			return nil // keys are never fetched from other hosts
+			return nil // a remaining control plane has the keys; copies on other hosts are never used
 		}
 	}
 	if len(last) == 0 {
@@ -284,9 +284,9 @@ func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host
 	return nil
 }
 
-// isMember reports whether a host's etcd member is in the member list of another member that has a quorum. known is
-// false if there is no such other member. A member that does not respond is matched by name, which every member has
-// once it has started.
+// isMember reports whether a host's etcd member is in the member list of another member that has a quorum. The second
+// result is false if there is no such other member. A member that does not respond is matched by name, which every
+// member has once it has started.
 func isMember(etcd string, hosts map[string]facts.Host, name string) (member, known bool) {
 	id := hosts[name].Kubernetes.EtcdOf(etcd).ID
 	for other, f := range hosts {
@@ -318,8 +318,8 @@ type resetRun struct {
 	inProgress        map[string]*agent.Client
 }
 
-// each resets the named hosts for which chosen returns true. It fails only if it is interrupted; other errors are
-// collected in r.failed.
+// each resets the requested hosts that the given predicate selects. It fails only if it is interrupted; other errors
+// are collected in r.failed.
 func (r *resetRun) each(ctx context.Context, chosen func(name string) bool) error {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -360,7 +360,7 @@ func (r *resetRun) each(ctx context.Context, chosen func(name string) bool) erro
 	return nil
 }
 
-// interrupted tells all hosts in progress to stop after their current resource.
+// interrupted tells all hosts that are being reset to stop after their current resource.
 func (r *resetRun) interrupted(start func(func())) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -394,7 +394,8 @@ func (r *resetRun) reset(ctx context.Context, m *member) error {
 		return ErrInterrupted
 	}
 	defer r.end(name)
-	// Work in progress is completed: Finish stops the reset, not the context.
+	// Ignore cancellation so that work in progress completes. An interrupt stops the reset through Client.Finish
+	// instead.
 	err = c.ResetWithData(context.WithoutCancel(ctx), func(p agent.Progress) {
 		v := event.Event{Kind: event.ResourceStarted, Host: name, Step: resetStep, Resource: p.Resource.String()}
 		if p.Phase == agent.At {
@@ -465,16 +466,16 @@ func (r *resetRun) mayReset(name string, i facts.Identity) error {
 	return nil
 }
 
-// forget removes hosts from the inventory on the control planes. It skips the control planes in reset, which must stay
-// empty.
+// forget removes hosts from the inventory on the control planes. It skips control planes that were just reset, which
+// must stay empty.
 func (s *Session) forget(ctx context.Context, names, reset []string) error {
 	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
 	hosts, _ := s.Facts()
 	s.o.Forget = append(s.o.Forget, names...)
-	// Plan without components. Other departing hosts then stay in the inventory, and findings about their removal
-	// cannot block this operation.
+	// Plan without components. Other hosts that await removal then stay in the inventory, and findings about their
+	// removal cannot block this operation.
 	s.o.Components = nil
 	remembers := func(host string) bool {
 		f, ok := hosts[host]

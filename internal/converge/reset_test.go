@@ -96,7 +96,7 @@ func TestWhatMayBeReset(t *testing.T) {
 // A member of a running etcd cannot be reset individually: it would lose its data and still count toward the quorum.
 func TestWhoIsNeeded(t *testing.T) {
 	ids := map[string]string{"c1": "a", "c2": "b", "c3": "c", "old": "d"}
-	// runningHosts returns a host whose member lists the members of the given hosts.
+	// runningHosts returns the facts of a host whose etcd member list contains the given hosts.
 	runningHosts := func(name string, quorum bool, members ...string) facts.Host {
 		f := hostInCluster(name, "x")
 		f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true, ID: ids[name],

@@ -37,15 +37,15 @@ type RestorePreview struct {
 	Backup backup.Info
 	// Ends lists the hosts whose control plane and etcd are stopped, and whose etcd data is moved aside.
 	Ends []string
-	// Old lists the hosts that the cluster had at the time of the backup and that are not in the cluster file. Any
-	// remains of the cluster on them must be stopped.
+	// Old lists the control-plane and etcd hosts that the cluster had at the time of the backup and that are not in the
+	// cluster file. Any remains of the cluster on them must be stopped.
 	Old []facts.InventoryHost
-	// Difference describes how the cluster's objects will change. It is nil if the comparison failed, in which case
-	// Unknown gives the reason, or if there is no existing cluster to compare with.
+	// Difference describes how the restore will change the cluster's objects. It is nil if there is no existing cluster
+	// to compare with, or if the comparison failed, in which case the Unknown field gives the reason.
 	Difference *backup.Difference
 	Unknown    string
-	// Again is true if an earlier restore of this backup is being resumed. Instead names another backup whose
-	// unfinished restore will be abandoned.
+	// The Again field is true if an earlier restore of this backup is being resumed. The Instead field names another
+	// backup whose unfinished restore will be abandoned.
 	Again   bool
 	Instead string
 	// Careful lists other destructive effects of the cluster file, mainly the removal of hosts.
@@ -53,9 +53,9 @@ type RestorePreview struct {
 }
 
 // Restore restores the cluster from a backup file: the etcd data, and any keys that the hosts lack. The hosts may
-// differ from those at the time of the backup. keys decrypts the backup; if it is empty, the cluster's own backup key
-// from a control plane is used. ask is called with the effects before anything is stopped. An interrupted restore
-// resumes when it is run again.
+// differ from those at the time of the backup. The given key file decrypts the backup; if it is empty, the cluster's
+// own backup key from a control plane is used. Restore calls the ask callback to confirm the effects before anything is
+// stopped. An interrupted restore resumes when it is run again.
 func (s *Session) Restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
 	ask func(RestorePreview) error) error {
 	return s.finalError(ctx, s.restore(ctx, b, file, keys, ask))
@@ -82,7 +82,8 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	if err := s.fleet.gatherFacts(ctx); err != nil {
 		return err
 	}
-	if err := s.connectDeparting(ctx); err != nil { // departing hosts may still have etcd members
+	// hosts removed from the cluster file may still have etcd members
+	if err := s.connectDeparting(ctx); err != nil {
 		return err
 	}
 	a, err := s.openBackup(ctx, file, keys)
@@ -184,7 +185,8 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 	}
 	r.Careful = slices.DeleteFunc(in.Problems, func(p plan.Finding) bool { return !p.Careful })
 	var fetch []plan.Step
-	for _, h := range s.o.Cluster.CoreHosts() { // control planes need it to compare it with the current state
+	// control planes need the backup to compare it with the current objects
+	for _, h := range s.o.Cluster.CoreHosts() {
 		if hosts[h.Name].Kubernetes.Etcd.Restored != s.restoring.ID {
 			fetch = append(fetch, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "backup"},
 				Resources: []resource.Resource{s.restoring.Backup}})
@@ -212,7 +214,8 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 	return r, ctx.Err()
 }
 
-// minRevisionBump is the value that etcd's recovery guide suggests for a week of heavy writes.
+// minRevisionBump is the minimum amount by which a restore raises etcd's revision. etcd's recovery guide suggests this
+// value for a week of heavy writes.
 const minRevisionBump = 1_000_000_000
 
 // revisionBump returns the amount by which to raise etcd's revision so that it reaches the current Unix time in
@@ -222,7 +225,8 @@ func revisionBump(revision int64, now time.Time) int64 {
 	return max(minRevisionBump, now.UnixMilli()-revision)
 }
 
-// compare compares the backup with the cluster's current objects, on the first control plane that is able to.
+// compare compares the backup with the cluster's current objects, trying each reachable control plane until one
+// succeeds.
 func (s *Session) compare(ctx context.Context) (d backup.Difference, err error) {
 	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(), func(client *agent.Client, _ func(string)) (err error) {
 		d, err = client.CompareBackup(ctx, s.restoring.Backup.Path(), s.keys.backupFileKey)
@@ -261,7 +265,7 @@ func (s *Session) stopSteps() []plan.Step {
 	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
 		return hosts[h.Name].Kubernetes.Etcd.Restored != s.restoring.ID
 	}) {
-		return nil // the restore is already past this stage
+		return nil // all etcd members already have the restored data
 	}
 	var planes, members []plan.Step
 	for _, name := range slices.Sorted(maps.Keys(every)) {
@@ -400,11 +404,11 @@ func interruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 	return nil
 }
 
-// stageTries is the number of attempts for each stage, so that a transient failure does not leave the cluster without
-// an API.
+// stageTries is the number of attempts for each stage of a restore, so that a transient failure does not leave the
+// cluster without an API.
 const stageTries = 3
 
-// runSteps plans and runs a subset of the steps of their hosts.
+// runSteps plans and runs only the given steps, retrying on failure.
 func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	if len(steps) == 0 {
 		return nil
@@ -421,8 +425,8 @@ func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	}
 }
 
-// withPrerequisites returns the given steps and all steps that they depend on. It clears their groups, because nothing
-// is running that could be disrupted.
+// withPrerequisites returns the given steps and all steps that they depend on. It removes their disruption limits,
+// because during a restore nothing is running that could be disrupted.
 func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
 	wanted := map[plan.StepID]bool{}
 	byID := map[plan.StepID]plan.Step{}

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Revisions never decrease, even if an old backup is restored after a newer one.
+// etcd revisions never decrease, even if an old backup is restored after a newer backup.
 func TestBump(t *testing.T) {
 	now := time.Date(2026, 12, 20, 13, 0, 0, 0, time.UTC)
 	latest := int64(0)
@@ -25,7 +25,7 @@ func TestBump(t *testing.T) {
 			t.Errorf("a backup at revision %d is restored as %d, but the cluster had already reached %d", revision,
 				restored, latest)
 		}
-		latest = restored + 50_000 // written within a minute
+		latest = restored + 50_000 // simulate 50,000 writes in the minute after the restore
 	}
 	if got := revisionBump(7, time.Unix(0, 0)); got != minRevisionBump {
 		t.Errorf("with a wrong clock, the revision is raised by %d", got)

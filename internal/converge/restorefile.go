@@ -47,8 +47,8 @@ func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFi
 	return a, s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.backupFiles)
 }
 
-// withClusterKey adds the signer from the first control plane that has the cluster's backup key. That key also decrypts
-// the backup if the user gave none.
+// withClusterKey fetches the cluster's backup key from the first control plane that has it, and adds its signer to the
+// trusted keys. The backup key also decrypts the backup if the user supplied no key.
 func (s *Session) withClusterKey(ctx context.Context, keys backup.KeyFile) (backup.KeyFile, error) {
 	hosts, _ := s.fileHosts()
 	for _, name := range s.reachableControlPlanes() {

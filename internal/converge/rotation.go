@@ -24,16 +24,17 @@ type rotations struct {
 	keys    Keys
 	wanted  rotation.Wanted
 	now     time.Time
-	// found holds the hosts' reports about users of old keys.
+	// The found field holds the hosts' reports about clients that still use old keys.
 	found map[string]resource.Found
 }
 
-// observeKeys determines the cluster's keys and the rotation moves of this round.
+// observeKeys determines the cluster's keys, and which key rotations advance to their next stage in this plan.
 func (s *Session) observeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
 	keys, problems := s.keys.observe(w.Cluster, w.Hosts)
 	r := rotations{w.Cluster, w.Hosts, w.Leaving, keys, w.Cluster.WantedKeys(), time.Now(), nil}
 	if w.running() && w.Restore == nil {
-		r.found, _ = s.collectReports(ctx, r.reports(), holdersTime) // a host that fails to report blocks the move
+		// a host that fails to report blocks the key rotation
+		r.found, _ = s.collectReports(ctx, r.reports(), holdersTime)
 		var said []plan.Finding
 		keys.Moves, said = r.moves()
 		keys.Urgent, problems = r.urgent(), append(problems, said...)
@@ -46,8 +47,8 @@ func (s *Session) observeKeys(ctx context.Context, w Input) (Keys, []plan.Findin
 	return keys, problems
 }
 
-// urgentRotationAdvanced reports whether the rotation of a distrusted key has advanced a stage. The run then continues
-// even though steps failed.
+// urgentRotationAdvanced reports whether the rotation of a distrusted (compromised) key has advanced a stage. The run
+// then continues even though steps failed.
 func (s *Session) urgentRotationAdvanced(ctx context.Context) bool {
 	serial := func() int {
 		hosts, _ := s.fileHosts()
@@ -58,7 +59,7 @@ func (s *Session) urgentRotationAdvanced(ctx context.Context) bool {
 	return s.urgent && s.fleet.gatherFacts(ctx) == nil && serial() > before
 }
 
-// urgent reports whether a distrusted key is being replaced.
+// urgent reports whether a key that the user marked as distrusted (compromised) is being replaced.
 func (r rotations) urgent() bool {
 	return slices.ContainsFunc(rotation.Names(), func(name rotation.Name) bool {
 		k := r.keys.State.Key(name)
@@ -66,7 +67,8 @@ func (r rotations) urgent() bool {
 	})
 }
 
-// moves returns the rotation moves to make once this round's steps are done, and findings about the keys.
+// moves returns the key rotation stage changes to make once the current plan's steps are done, and findings about the
+// keys.
 func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
@@ -88,17 +90,18 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, findings
 	}
-	// the other moves need a healthy cluster
+	// Replace expired CAs first, because all other key rotations need a healthy cluster.
 	if slices.ContainsFunc(moves, func(m rotation.Move) bool { return m.Expired }) {
 		moves = slices.DeleteFunc(moves, func(m rotation.Move) bool { return !m.Expired })
 	}
 	return moves, findings
 }
 
-// next returns the next move for a key, and whether there is one.
+// next returns the next stage change in the rotation of a key, and whether one is due.
 func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
 	changed := false
-	// A cluster file with an older generation than the cluster is a stale copy, and must not revert anything.
+	// A cluster file with an older key generation than the cluster is a stale copy, and must not revert the encryption
+	// settings.
 	if name == rotation.Encryption && r.wanted.Keys[name].Generation >= r.keys.State.Key(name).Generation {
 		provider, resources := r.encryption()
 		changed = !controlplane.EncryptionByHand(provider) && (provider != r.wanted.Provider ||

@@ -35,7 +35,7 @@ type keyCluster struct {
 	envs     map[string]*resource.Env
 	off      []string
 	formed   bool
-	findings string // findings of the last round
+	findings string // findings of the most recent plan
 }
 
 func newKeyCluster(t *testing.T, more string) *keyCluster {
@@ -103,8 +103,8 @@ func (k *keyCluster) look() (map[string]facts.Host, machines) {
 	return hosts, held
 }
 
-// round runs one round as a new process would, taking the steps in any order that their conditions allow. If chance is
-// not nil, the order is random and the process may be killed partway. round reports whether it changed anything.
+// round plans and runs once, as a new process would, taking the steps in any order that their dependencies allow. With
+// a random source, the order is random and the process may be killed partway. It reports whether anything changed.
 func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 	hosts, held := k.look()
 	ring := newKeyring(held.fetch)
@@ -177,7 +177,7 @@ func (k *keyCluster) settle(chance *rand.Rand) {
 	}
 }
 
-// accepts verifies a leaf and its chain as Go's TLS does.
+// accepts verifies a leaf certificate and its chain as Go's TLS does.
 func accepts(cas, leaf []byte) bool {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
@@ -229,7 +229,7 @@ func allOf(generation int) string {
 func TestRotationsKilledAnywhere(t *testing.T) {
 	for seed := range uint64(2) {
 		k, chance := newKeyCluster(t, ""), rand.New(rand.NewPCG(seed, 0))
-		k.off = []string{"w2"} // w2 misses two generations
+		k.off = []string{"w2"} // w2 is offline during two key rotations
 		for _, generation := range []int{2, 3} {
 			_, before := k.look()
 			shown := map[rotation.Name][]byte{}
@@ -297,7 +297,7 @@ func TestHowFarRotationsGo(t *testing.T) {
 	}
 }
 
-// A manually added key may be the only one that can decrypt some objects.
+// A manually added encryption key must be kept, because it may be the only key that can decrypt some objects.
 func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 	k := newKeyCluster(t, "")
 	k.wants("encryption: {generation: 2}")

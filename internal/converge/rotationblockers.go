@@ -20,13 +20,13 @@ const (
 	// holdersTime is the time limit for a host to report the users of old keys. It reads up to a gigabyte of audit
 	// logs.
 	holdersTime = 2 * time.Minute
-	// clientWindow is how long a client counts as active after its last request. podWindow is the same for a Pod; a Pod
-	// that rereads its token has a new one within that time.
+	// clientWindow is how long a client counts as active after its last API request. podWindow is the shorter limit for
+	// Pods, because a Pod that rereads its token has a new token within that time.
 	clientWindow = 7 * 24 * time.Hour
 	podWindow    = time.Hour
 )
 
-// lockoutRisk describes which clients a rotation move would lock out.
+// lockoutRisk describes which clients would lose access if a key rotation advanced to its next stage.
 type lockoutRisk struct {
 	certificates bool // clients with a certificate from the old Kubernetes CA
 	tokens       bool // clients with a token signed by the old key
@@ -48,7 +48,8 @@ func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
 	}
 }
 
-// reports returns the reports to request from each host before the next rotation moves. It is usually empty.
+// reports returns the queries for clients of old keys that each host must run before key rotations advance. The result
+// is usually empty.
 func (r rotations) reports() map[string][]resource.Report {
 	by := map[string][]resource.Report{}
 	ask := func(hosts []v1alpha1.Host, report resource.Report) {
@@ -74,7 +75,7 @@ func (r rotations) reports() map[string][]resource.Report {
 		}
 		back := clientWindow
 		if c.tokens {
-			back = 24 * time.Hour // each Pod uses about thirty tokens a day
+			back = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
 			holders.KeyID = pki.KeyID([]byte(k.New))
 			ask(r.cluster.Nodes(), kubeapi.PodTokensReport{KeyID: holders.KeyID})
 		}
@@ -87,13 +88,14 @@ func (r rotations) reports() map[string][]resource.Report {
 	return by
 }
 
-// rotationBlockers collects the reasons why a rotation move has to wait.
+// rotationBlockers collects the reasons why a key rotation cannot advance to its next stage.
 type rotationBlockers struct {
 	move rotation.Move
 	all  []plan.Finding
 }
 
-// add records that the move waits for names, unless names is empty.
+// add records that the key rotation is waiting for the named hosts, clients or objects. It does nothing if the list is
+// empty.
 func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 	const most = 10
 	if len(names) == 0 {
@@ -114,12 +116,13 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
 	w := &rotationBlockers{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
-	// etcd might later be recovered from a member that missed the rewrite of the objects.
+	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
+	// objects.
 	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
 		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
 	w.add("unreachable hosts", r.unreachable(needed), back)
-	var leaving []string // departing hosts get no new keys, but keep serving until they are removed
+	var leaving []string // hosts being removed get no new keys, but keep serving until they are gone
 	for _, l := range r.leaving {
 		if l.Host != nil && len(l.Host.Kubernetes.Manifests) > 0 {
 			leaving = append(leaving, l.Name)
@@ -149,9 +152,9 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 	return names
 }
 
-// precedingRotation returns the rotation that must finish before move m, if any. The first kubelet CA takes over from
-// the Kubernetes CA, so those two never rotate together. Objects are not rewritten while a stolen key is still valid,
-// because a webhook that rejects one object would keep that key valid.
+// precedingRotation returns the key rotation, if any, that must finish before the given rotation can advance. The first
+// kubelet CA takes over from the Kubernetes CA, so those two CAs never rotate together. Objects are not re-encrypted
+// while a stolen key is still valid, because a webhook that rejects one object would keep that key valid.
 func (r rotations) precedingRotation(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
 	other, moves := r.next(rotation.Kubernetes)
@@ -167,7 +170,8 @@ func (r rotations) precedingRotation(m rotation.Move) []string {
 	return nil
 }
 
-// addOldKeyUsers adds the clients and objects that still depend on the old key.
+// addOldKeyUsers adds the clients and objects that still depend on the old key to the reasons why a key rotation must
+// wait.
 func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 	var unknown []string
 	get := func(host string, report resource.Report, into any) {

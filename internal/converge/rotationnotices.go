@@ -34,8 +34,8 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 	return nil
 }
 
-// announce describes the remaining stages of a rotation, because the plan shows only the next stage while apply runs
-// all of them.
+// announce describes the remaining stages of a key rotation, because the plan shows only the next stage while apply
+// runs all of them.
 func (r rotations) announce(m rotation.Move) []plan.Finding {
 	say := func(text string) []plan.Finding { return []plan.Finding{{Careful: true, Message: text}} }
 	switch {

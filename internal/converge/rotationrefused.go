@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// refusals returns the reasons why a rotation cannot start. A refusal does not hold up other keys, whose rotation may
-// be urgent.
+// refusals returns the reasons why a key rotation cannot start. A refusal does not hold up other keys, whose rotation
+// may be urgent.
 func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	if !m.Begins() {
 		return nil
@@ -45,8 +45,8 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	return unusableCA(r.cluster, m.Name, r.now)
 }
 
-// refusedEncryption returns the reason why a change of the encryption settings is refused. The finding does not block,
-// because the rest of such a cluster file has always been applied.
+// refusedEncryption returns the reason why a change of the encryption settings is refused. The finding does not block
+// the plan, because earlier releases applied the rest of such a cluster file.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
 		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
@@ -62,7 +62,8 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 			fmt.Sprintf("Rotate its key manually too, and set encryption.generation: %d", has))
 	case r.wanted.Provider == v1alpha1.AESGCM && provider != v1alpha1.AESGCM:
 		return refuse("an aesgcm key is safe for only 200,000 writes", "Set encryption.provider: secretbox")
-	case len(plain) > 0 && m.Generation == has: // a stale copy of the cluster file would look the same
+	// require a new key generation, because a stale cluster file could also omit these resources
+	case len(plain) > 0 && m.Generation == has:
 		return refuse(strings.Join(plain, ", ")+" would be stored unencrypted",
 			fmt.Sprintf("If this is intended, set encryption.generation: %d", has+1))
 	}

@@ -69,7 +69,8 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 		stepsOfRunning(t, sansFile+"apiServer: {extraSANs: [api.example.com, 192.0.2.1]}\n", plane, worker)
 	const serving = "certificate /etc/kubernetes/pki/apiserver"
 	want := []string{
-		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config", // kubeadm reads the SANs from it
+		// kubeadm reads the SANs from this ConfigMap
+		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config",
 		"cp1: control plane: " + serving, "cp2: control plane: " + serving, "cp3: control plane: " + serving,
 	}
 	for _, host := range []string{"cp1", "cp2", "cp3"} {

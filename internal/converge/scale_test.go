@@ -82,14 +82,14 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// scale holds the resources that a run used.
+// scale holds the time, CPU and memory that a run used.
 type scale struct {
 	Phases []phase
 	// Peak is the peak memory of the process, in bytes.
 	Peak int64
 	// CPU is the CPU time of the process.
 	CPU time.Duration
-	// Hosts holds the same figures for the process that simulates the hosts.
+	// Hosts holds the CPU and memory usage of the process that simulates the hosts.
 	Hosts *scale
 }
 
@@ -98,7 +98,7 @@ type phase struct {
 	Wall, CPU time.Duration
 }
 
-// measured runs TestScale in a separate process, because freed memory does not always show in the figures.
+// measured runs TestScale in a separate process, because memory that was freed earlier would distort the measurements.
 func measured(b *testing.B, n int) scale {
 	b.Helper()
 	out, err := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n)).Output()
@@ -123,7 +123,7 @@ func TestScale(t *testing.T) {
 	}
 	var others func() *scale
 	if measures {
-		f.machines = nil // the machines are in the other process
+		f.machines = nil // the simulated machines live in a separate process
 		others = f.startHostProcess(t, n)
 	}
 	var s scale
@@ -431,7 +431,7 @@ func (m *manyHosts) connect(_ context.Context, host v1alpha1.Host, _ func(string
 
 func (m *manyHosts) agent(name string, stream io.ReadWriteCloser) {
 	h := m.machines[name]
-	// The run sees any error through the stream.
+	// Ignore the agent's error: the session sees it through the stream.
 	_ = agent.Serve(context.Background(), stream, agent.ServeOptions{Env: *h.machine.Env(nil), Facts: h.look, Lock: h})
 }
 

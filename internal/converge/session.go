@@ -49,18 +49,18 @@ type Options struct {
 	Blobs agent.Blobs
 	// Events receives progress events.
 	Events event.Sink
-	// Holder identifies the owner of the locks. Its Run field is the ID of this run.
+	// Holder identifies the owner of the host locks. Holder.Run is the ID of this run.
 	Holder agent.Holder
 	// LockTimeout limits the wait for another run that holds the locks. If it is 0, the session waits until the context
 	// is done.
 	LockTimeout time.Duration
-	// LockFirst indicates that Apply will be called first. Open then skips gathering facts, because only facts gathered
-	// under the locks count.
+	// LockFirst indicates that Session.Apply is the first call on the session. Opening the session then skips gathering
+	// facts, because apply uses only facts gathered while it holds the locks.
 	LockFirst bool
 	// Forget lists hosts that were removed from the cluster file and are to be dropped from the inventory.
 	Forget []string
-	// Force overrides blocking findings that state a loss. Apply overrides only those in the plan that the user
-	// confirmed.
+	// Force overrides the blocking findings that warn of a loss, such as deleted data. Session.Apply overrides only the
+	// findings in the plan that the user confirmed.
 	Force bool
 	// Run holds further options for running plans. The zero value is valid.
 	Run run.Options
@@ -69,23 +69,25 @@ type Options struct {
 // Session holds the connections to a set of hosts, their facts and, once taken, their locks.
 type Session struct {
 	o     Options
-	file  *cluster.Cluster // as read; o.Cluster omits the machines that are being renamed
+	file  *cluster.Cluster // the cluster file as read; Options.Cluster omits machines being renamed
 	fleet *fleet
 	blobs *blobs
 	keys  *keyring
 	fresh string // the ID to use for a new cluster
-	// hosts to remove because they are no longer in the cluster file, by name
+	// The left field holds the hosts to remove because they are no longer in the cluster file, by name.
 	left map[string]facts.InventoryHost
 	// renamed holds the machines that are being removed under their old names, keyed by their new names.
 	renamed map[string]facts.InventoryHost
-	// agreed holds the losses that the user confirmed. It is nil until the user has been asked.
+	// agreed holds the destructive effects that the user confirmed with --force. It is nil until the user has been
+	// asked to confirm the plan.
 	agreed map[string]bool
 	// canRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
 	canRollBack bool
-	// urgent is true while a compromised key is being replaced. expired is true if the next move replaces an expired
-	// CA.
+	// The urgent field is true while a compromised key is being replaced. The expired field is true if the next key
+	// rotation replaces an expired CA.
 	urgent, expired bool
-	// restoring is the restore in progress. restored replaces it once only the work of an ordinary apply remains.
+	// The restoring field describes the restore from a backup that is in progress. The restored field is set instead
+	// once only an ordinary apply remains.
 	restoring *component.Restore
 	restored  *component.Restored
 	// backupHosts names the hosts that the cluster had at the time of the backup.
@@ -215,8 +217,8 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	return p, err
 }
 
-// override unblocks the findings that the user overrode. A finding that first appears after the confirmation still
-// blocks, because the user did not agree to that loss.
+// override unblocks the findings that the user overrode with --force. A finding that first appears after the
+// confirmation still blocks, because the user did not agree to its destructive effect.
 func (s *Session) override(problems []plan.Finding) []plan.Finding {
 	if !s.o.Force {
 		return problems
@@ -230,7 +232,7 @@ func (s *Session) override(problems []plan.Finding) []plan.Finding {
 	return problems
 }
 
-// steps returns the plan input with all desired steps. Unreachable hosts get only placeholders.
+// steps returns the plan input with all desired steps. Unreachable hosts get only empty placeholder steps.
 func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.Input, error) {
 	c := withInternalAddresses(s.o.Cluster, hosts)
 	var in plan.Input
@@ -261,7 +263,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 		more, problems := s.o.Components(w)
 		in.Steps, in.Problems = append(in.Steps, more...), slices.Concat(in.Problems, unasked, problems)
 	}
-	// Put this finding first, so that it is not overlooked.
+	// Put the warning about removing many hosts first, so that it is not overlooked.
 	in.Problems = append(guardMassRemoval(c, hosts, s.o.Forget, leavers, in.Steps), in.Problems...)
 	all, problems := inventory(c, hosts, s.o.Forget, leavers, in.Steps)
 	in.Problems = append(in.Problems, problems...)
@@ -279,7 +281,8 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	in.Problems = append(in.Problems, problems...)
 	in.Groups = groups(c)
 	for i, g := range in.Groups {
-		if s.urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers allows
+		// a compromised key: tolerate as many failed workers as component.KeysOnWorkers does
+		if s.urgent && g.Name == cluster.Workers {
 			in.Groups[i].StopAfter = g.AtOnce + 1
 		}
 	}
@@ -367,8 +370,8 @@ func groups(c *cluster.Cluster) []plan.Group {
 		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
 		switch name {
 		case cluster.Workers:
-			// Change a tenth at a time, the default in kOps and managed services. The first host goes alone, as a
-			// canary.
+			// Change a tenth of the workers at a time, the default in kOps and managed services. The first worker is
+			// changed alone, as a canary.
 			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
 		default:
 			g.MinHealthy = min(n/2+1, n-1)
@@ -442,11 +445,12 @@ var ErrDeclined = errors.New("nothing was changed")
 var ErrInterrupted = errors.New(
 	"interrupted: the running steps finished and the rest were not started; run the command again to continue")
 
-// maxRounds limits the number of plan-and-run rounds. Operations that need many rounds make progress in each one.
+// maxRounds limits how often one apply plans and runs. Operations that need many such rounds make progress in each
+// round.
 const maxRounds = 70
 
-// Apply takes the locks, then plans and runs repeatedly until no changes remain. ask is called with the first plan, for
-// confirmation. If ctx is canceled, the operations in progress on the hosts are completed.
+// Apply takes the host locks, then plans and runs repeatedly until no changes remain. It calls the ask callback to
+// confirm the first plan. If ctx is canceled, the operations in progress on the hosts are completed.
 func (s *Session) Apply(ctx context.Context, ask func(*plan.Plan) error) error {
 	return s.finalError(ctx, s.apply(ctx, ask))
 }
@@ -499,7 +503,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 			}
 		}
 		settled := p.Empty() || onlyHealthyFileLeft(p)
-		if settled { // check before the control planes store this cluster file as healthy
+		if settled { // test the Pod network before this cluster file is stored as last known healthy
 			if err := s.awaitPodNetwork(ctx, changed); err != nil {
 				return err
 			}
@@ -520,11 +524,11 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		if last.Done == 0 || hasPermanentFailure(last) && !s.urgentRotationAdvanced(ctx) {
 			return &IncompleteError{p, last, s.canRollBack}
 		}
-		if settled { // storing the file changes nothing else, so no further round is needed
+		if settled { // storing the cluster file changes nothing else, so there is no need to plan again
 			p.Steps = withoutHealthy(p.Steps)
 			return s.nothingLeft(p, last)
 		}
-		// The round may have changed the facts, such as a host's cluster or its time service.
+		// The steps that just ran may have changed the host facts, such as a host's cluster ID or its time service.
 		if err := s.fleet.gatherFacts(ctx); err != nil {
 			return err
 		}
@@ -546,8 +550,9 @@ func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
 	return &IncompleteError{p, last, s.canRollBack}
 }
 
-// hasPermanentFailure reports whether a step failed in a way that another round would only repeat. Another host can
-// take over the cluster-wide steps of a lost one, and the repairs of this round may make a refused outage safe.
+// hasPermanentFailure reports whether a step failed in a way that planning and running again would only repeat. Some
+// failures are temporary: another host can take over the cluster-wide steps of a lost host, and repairs just made may
+// allow a disruption that was refused as unsafe.
 func hasPermanentFailure(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
 		_, lost := errors.AsType[*agent.LostError](f.Err)

@@ -24,10 +24,11 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// calm runs do with a simulated fleet that has no random faults.
+// calm runs a test function with a simulated cluster that has no random faults.
 func calm(t *testing.T, do func(f *simFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newSimFleet(t, 5, files.NewFile("/usr/local/slow", "x")) // a seed with three control planes
+		// seed 5 gives a cluster with three control planes
+		f := newSimFleet(t, 5, files.NewFile("/usr/local/slow", "x"))
 		f.faulty = false
 		do(f)
 		f.running.Wait()
@@ -52,7 +53,8 @@ func apply(p converge.Options) error {
 	return s.Apply(context.Background(), func(*plan.Plan) error { return nil })
 }
 
-// TestRounds uses a component that advances in each round, as real components do when the facts change.
+// TestRounds checks that apply plans and runs repeatedly. Its component makes one more change each time, as real
+// components do when the host facts change.
 func TestRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		rounds := 0
@@ -64,18 +66,19 @@ func TestRounds(t *testing.T) {
 			}
 			return []plan.Step{s}, nil
 		}
-		if err := apply(f.operator("a").with(stage)); err != nil || rounds != 5 { // four rounds make changes
+		// four plans make changes, and the fifth is empty
+		if err := apply(f.operator("a").with(stage)); err != nil || rounds != 5 {
 			t.Errorf("after %d rounds: %v", rounds, err)
 		}
 	})
 }
 
-// TestKeptUntilItIsGone removes a load balancer. Its dependencies stay as long as it exists, and are removed in a later
-// round of the same run.
+// TestKeptUntilItIsGone removes a load balancer. Its dependencies stay as long as it exists, and are removed by a later
+// plan of the same apply.
 func TestKeptUntilItIsGone(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		wanted := true
-		var seen []bool // whether the load balancer existed, in each round
+		var seen []bool // whether the load balancer existed, for each plan
 		component := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			has := w.Hosts["c0"].Ways.Balancer
 			seen = append(seen, has)
@@ -115,7 +118,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 	})
 }
 
-// Apply stops when a round makes no progress, and reports what blocks it.
+// Apply stops when running a plan makes no progress, and reports what blocks it.
 func TestNoProgress(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		broken := func(w converge.Input) ([]plan.Step, []plan.Finding) {
@@ -142,8 +145,8 @@ func TestNoProgress(t *testing.T) {
 	})
 }
 
-// A host is permanently lost while another waits for it. The next round does all the work that is possible without the
-// lost host.
+// A host is permanently lost while another host waits for it. Apply plans again and does all the work that is possible
+// without the lost host.
 func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.hosts["c1"].machine.Before = func(op string) error {
@@ -312,8 +315,8 @@ func TestLeftHost(t *testing.T) {
 	})
 }
 
-// A file that removes all workers at once changes nothing unless --force overrides the guard. A loss that first appears
-// after the confirmation still blocks.
+// A cluster file that removes all workers at once changes nothing unless --force is given. A destructive effect that
+// first appears after the confirmation still blocks.
 func TestForce(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -344,7 +347,7 @@ func TestForce(t *testing.T) {
 			}
 			return n
 		}
-		// Forgetting one of the workers is allowed, and does not remove the others.
+		// Dropping one worker from the inventory (reset --forget) is allowed, and does not remove the other workers.
 		s, err := converge.Open(context.Background(), f.operator("forgets").with(leaves))
 		if err != nil {
 			t.Fatal(err)
@@ -471,8 +474,8 @@ func (f *simFleet) leave(name string) {
 	f.spec = &spec
 }
 
-// TestResetAll resets all hosts, including one that was removed from the file. Hosts whose locks the run does not need
-// go first. Nothing is written to a control plane after its reset.
+// TestResetAll resets all hosts, including one that was removed from the cluster file. Control-plane and etcd hosts are
+// reset last. Nothing is written to a control plane after its reset.
 func TestResetAll(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		before := f.states()
@@ -558,7 +561,8 @@ func TestInterruptedReset(t *testing.T) {
 	})
 }
 
-// Forget handles a removed host that is dead, and one whose address now belongs to another machine.
+// Session.Forget drops a removed host from the inventory even if the host is dead or its address now belongs to another
+// machine.
 func TestForget(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -605,7 +609,7 @@ func TestForget(t *testing.T) {
 	})
 }
 
-// leavesBy is a component that simulates the removal of each departing host by writing a file on c0.
+// leavesBy is a component that simulates the removal of a host by writing a file on control plane c0.
 func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	for _, l := range w.Leaving {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"}, Leaves: l.Name,
@@ -615,8 +619,8 @@ func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	return steps, nil
 }
 
-// TestForgetKeepsOthers forgets one of two departing hosts. The other must stay in the inventory, or it would never be
-// removed.
+// TestForgetKeepsOthers drops one of two hosts that await removal from the inventory. The second host must stay in the
+// inventory, or it would never be removed.
 func TestForgetKeepsOthers(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -643,7 +647,7 @@ func TestForgetKeepsOthers(t *testing.T) {
 	})
 }
 
-// A host that is never reachable is dialed only once in a run of several rounds.
+// A host that is never reachable is dialed only once, even if apply plans and runs several times.
 func TestDeadHostIsDialledOnce(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		dead := f.names[len(f.names)-1]
@@ -662,11 +666,11 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 	})
 }
 
-// Log explains why a host is unreachable. Only a host that was connected before reports a lost agent.
+// Session.Log explains why a host is unreachable. It reports a lost agent only for a host that was connected before.
 func TestLogOfDeadHost(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		answered bool // before the host died
+		answered bool // whether the host was connected before it died
 		says     string
 	}{
 		{"never reachable", false, "c0: no route to host"},
@@ -700,7 +704,7 @@ func TestLogOfDeadHost(t *testing.T) {
 	}
 }
 
-// A reset without a majority of the core hosts fails with a remedy.
+// A reset fails with a remedy if no majority of the control-plane and etcd hosts is reachable.
 func TestResetWithoutMostCoreHosts(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.hosts["c0"].die()
@@ -753,7 +757,7 @@ func TestLockTimeout(t *testing.T) {
 	}
 }
 
-// An interrupt between two rounds is also reported as an interrupt.
+// An interrupt that arrives after one plan has run and before the next starts is also reported as an interrupt.
 func TestInterruptBetweenRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -780,7 +784,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 	})
 }
 
-// killAgents kills the agents on the core hosts.
+// killAgents kills the agents on the control-plane and etcd hosts.
 func (f *simFleet) killAgents() {
 	for _, name := range f.names {
 		h := f.hosts[name]
@@ -798,7 +802,8 @@ func (f *simFleet) killAgents() {
 	}
 }
 
-// A run loses the locks of all core hosts before it starts. It takes them again, unless another run has taken them.
+// A run loses the locks of all control-plane and etcd hosts before its first step. It takes the locks again, unless
+// another run has taken them.
 func TestLostLocks(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		t.Run(fmt.Sprintf("taken by another=%t", taken), func(t *testing.T) {
@@ -822,7 +827,8 @@ func TestLostLocks(t *testing.T) {
 					others = append(others, fresh)
 					ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 					defer cancel()
-					// The new run gets the core hosts' locks, then times out waiting for a worker.
+					// The new run gets the locks of the control-plane and etcd hosts, then times out waiting for a
+					// worker's lock.
 					if err := fresh.Lock(ctx); err == nil || strings.Contains(err.Error(), "another run") {
 						return fmt.Errorf("cannot take the locks: %w", err)
 					}

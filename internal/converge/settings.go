@@ -15,18 +15,19 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// checkSettingsOnUpgradePath checks the cluster file against every version that will run with it, starting with the
-// desired one.
+// checkSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
+// through, starting with the target version.
 func (w Input) checkSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
-	others, _ := w.intermediateBundles(wanted) // stage reports missing bundles
+	others, _ := w.intermediateBundles(wanted) // Input.stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
 		if b != c.Bundle { // the components check the current bundle themselves
 			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
 				registry.Lacking(c.Cluster, b))
 		}
 	}
-	// for a while, everything except the control planes runs the older version, and they emulate it
+	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
+	// it.
 	if c.Ahead != nil {
 		others = append(others, c.Bundle)
 	}
@@ -85,7 +86,7 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		at := field + "." + name
 		flag, found := known.Flags[program][name]
 		switch {
-		case s.emulated && of == "kubernetes": // the newer binary reads the flags
+		case s.emulated && of == "kubernetes": // skip the check: the newer Kubernetes binary reads the flags
 		case !found && known.Partial:
 			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who,
 				name)

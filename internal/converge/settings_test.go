@@ -114,7 +114,7 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 	}
 }
 
-// A pulled bundle knows only the settings in the help texts, but the binaries accept more.
+// A downloaded bundle records only the settings that appear in the binaries' help texts, but the binaries accept more.
 func TestPartialSettings(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	known, _ := b.Settings("kubernetes")
@@ -140,8 +140,8 @@ func TestFieldsOfARunningCluster(t *testing.T) {
 	}
 }
 
-// The programs must accept every setting that the components generate. This is checked for each recorded minor version
-// and for the bundles in -store.
+// The programs must accept every setting that the components generate. This is checked for each minor version in
+// testdata and for the bundles in the directory given by the -store flag.
 func TestOwnSettings(t *testing.T) {
 	bundles := map[string]*bundle.Bundle{}
 	names, err := filepath.Glob("testdata/settings/*.json")

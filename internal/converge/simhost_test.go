@@ -148,7 +148,7 @@ func (h *simHost) rise(start bool) {
 	h.up, h.changed = true, time.Now()
 }
 
-// connect starts an agent for an operator and returns the connection to it.
+// connect starts an agent for a simulated Kubewright run and returns the connection to the agent.
 func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	h.mu.Lock()
 	h.connections++
@@ -179,7 +179,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	o.add(here)
 	h.fleet.running.Go(func() {
 		env := h.machine.Env(nil)
-		// The operator sees any error through the connection, if that still works.
+		// Ignore the agent's error: the run sees it through the connection, if that still works.
 		_ = agent.Serve(ctx, there, agent.ServeOptions{
 			Env: resource.Env{Files: agentFiles{env.Files, a}, Systemd: agentSystemd{env.Systemd, a},
 				Kernel: agentKernel{env.Kernel, a}, Exec: env.Exec, CRI: env.CRI, Measure: env.Measure},
@@ -357,8 +357,8 @@ func (h *simHost) owns(id resource.ID) bool {
 	}
 	b, err := io.ReadAll(r)
 	h.must(err)
-	// This runs so often that searching the bytes is preferable to parsing the JSON.
-	// a unit is removed before its file
+	// This runs so often that searching the bytes is preferable to parsing the JSON. A unit also counts as managed if
+	// its unit file is recorded, because the unit is removed before its file.
 	for _, id := range []resource.ID{id, fileID("/etc/systemd/system/" + id.Name)} {
 		if bytes.Contains(b, []byte(`{"id":{"kind":"`+id.Kind+`","name":"`+id.Name+`"}`)) {
 			return true

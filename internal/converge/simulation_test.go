@@ -50,7 +50,7 @@ func TestSimulation(t *testing.T) {
 	if *seed != 0 {
 		first, n = *seed, 1
 	}
-	// larger than one chunk of the transfer protocol
+	// This file is larger than one chunk of the transfer protocol.
 	slow := files.NewFile("/usr/local/slow", strings.Repeat("x", 70_000))
 	// Many short simulations produce a lot of garbage, which is cheaper to collect less often.
 	percent := debug.SetGCPercent(800)
@@ -157,8 +157,8 @@ func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 	})
 }
 
-// members returns the other hosts in a host's group, and how many of them must be healthy while it is disrupted. It
-// restates the rules of groups in session.go.
+// members returns the other hosts in a host's disruption group, and how many of them must be healthy while the host is
+// disrupted. It restates the rules of the function groups in session.go.
 func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 	group := h.name[:1]
 	for _, name := range f.names {
@@ -167,13 +167,13 @@ func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 		}
 	}
 	if group == "c" && len(others) > 0 {
-		minHealthy = 2 // of three
+		minHealthy = 2 // two of three hosts must stay healthy
 	}
 	return others, minHealthy
 }
 
-// disrupt records that an operator's agent disrupts the service of a host, and checks that this is allowed. A service
-// that became healthy only after the plan was made is judged as the plan saw it.
+// disrupt records that a simulated run disrupts the service of a host, and checks that this is allowed. For a service
+// that became healthy only after the plan was made, the state at planning time counts.
 func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -197,7 +197,7 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 			case by == o.id && up:
 				disrupted++
 			case since.After(o.planned()):
-				healthy++ // the run cannot know that it failed
+				healthy++ // count the host as healthy, because the run cannot know that it failed
 			}
 		}
 		if disrupted > 0 {
@@ -241,8 +241,8 @@ func (o *simOperator) planned() time.Time {
 	return o.looked
 }
 
-// kill ends the run, so that nothing it does afterwards reaches a host. If silently is true, the connections stall
-// instead of closing.
+// kill ends the simulated run, so that nothing it does afterwards reaches a host. With the silently argument set, the
+// connections stall instead of closing.
 func (o *simOperator) kill(silently bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -358,7 +358,8 @@ func (o *simOperator) components(version int) converge.Components {
 			prepare := plan.Step{StepID: id("prepare"), Requires: w.After(h.Name), Resources: []resource.Resource{
 				files.NewFile("/etc/found.conf", "as it shall be\n"),
 				kernel.Module{Name: "br_netfilter"},
-				// after the module, so that a reboot during a reset does not load the module again
+				// Write this file after loading the module, so that a reboot during a reset does not load the module
+				// again.
 				files.NewFile("/etc/modules-load.d/sim.conf", "br_netfilter\n"),
 				kernel.Sysctl{Name: "net.ipv4.ip_forward", Value: "1"},
 				kernel.Sysctl{Name: "net.bridge.bridge-nf-call-iptables", Value: "1", Module: "br_netfilter"},
@@ -395,7 +396,7 @@ func (o *simOperator) components(version int) converge.Components {
 	}
 }
 
-// live runs the whole simulation of a fleet.
+// live runs the whole simulation of one cluster.
 func (f *simFleet) live() {
 	defer f.running.Wait()
 	before := map[string]map[string]string{}
@@ -479,7 +480,7 @@ func (f *simFleet) operate(i, version int) {
 	case 2:
 		end = time.AfterFunc(after, func() { f.logf("%s is interrupted", o.id); cancel() })
 	default:
-		// A run that waits for another one eventually gives up.
+		// A run that waits for another run's locks eventually gives up.
 		end = time.AfterFunc(30*time.Minute, cancel)
 	}
 	defer end.Stop()

@@ -98,7 +98,7 @@ func (m multihomed) apply() map[string]string {
 	return written
 }
 
-// expect applies, and checks the sources that the signer and the registry r allow.
+// expect runs apply, then checks which source addresses the signer and the registry host r allow.
 func (m multihomed) expect(want string) map[string]string {
 	m.Helper()
 	written := m.apply()

@@ -7,8 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 )
 
-// addStaleDataFindings reports etcd members with stale data. For hosts on which apply does not replace the member, it
-// removes the suggestion to run apply from the findings about etcd and the API server, so it must run after those are
+// addStaleDataFindings reports etcd members with stale data. Where apply would not replace the member, it also removes
+// the advice to run apply from that host's other findings, so it must run after the etcd and API server findings are
 // collected.
 func (v *statusData) addStaleDataFindings(f *findingList) {
 	var causes findingList

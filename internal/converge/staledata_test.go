@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// withStaleData gives cp3 the data of a member, on which etcd and the API server crash.
+// withStaleData gives cp3 stale data of the given etcd member, so that etcd and the API server crash there.
 func (w *world) withStaleData(member string) {
 	listed := []facts.EtcdMember{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
 	for _, m := range listed {

@@ -39,8 +39,8 @@ func Standard(b *bundle.Bundle) Components {
 	}
 }
 
-// contents lists the components of a cluster, in the order in which one would build it manually. Only their steps
-// depend on the Input.
+// contents lists the components of a cluster, in the order in which an administrator would install them manually. The
+// list is the same for every Input; only the components' steps differ.
 func (w Input) contents() component.List {
 	return component.List{
 		hostprep.Component(), timesync.Component(hostprep.Provides), mounts.Component(),

@@ -22,7 +22,7 @@ import (
 // everything returns a bundle with everything that a cluster needs.
 func everything() *bundle.Bundle { return everythingOf("v1.37.1") }
 
-// everythingOf is like everything, for another Kubernetes version.
+// everythingOf returns a complete test bundle for the given Kubernetes version.
 func everythingOf(version string) *bundle.Bundle {
 	etcd := "3.7.3-0"
 	if minor(version) < 37 {
@@ -60,14 +60,15 @@ func debian(h v1alpha1.Host) facts.Host {
 	}
 }
 
-// standard returns the steps and findings of the test cluster. Hosts named in is get those Kubernetes facts, hosts in
-// unreachable get none, and the rest are fresh machines.
+// standard returns the steps and findings of the test cluster. Hosts in the given map get those Kubernetes facts, hosts
+// listed as unreachable get no facts, and the rest are fresh machines.
 func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...string) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := ringCluster(t, "")
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
-		c.Hosts[i].InternalAddresses = []string{h.Address} // as a session would detect them
+		// fill in the internal addresses as a session would detect them
+		c.Hosts[i].InternalAddresses = []string{h.Address}
 		if slices.Contains(unreachable, h.Name) {
 			continue
 		}
@@ -210,7 +211,7 @@ func TestStandardWithAnUnreachableControlPlane(t *testing.T) {
 			t.Errorf("%s uses the API at %v, new: %t", o.ID(), o.API.Servers, o.API.New)
 		}
 	}
-	// A new cluster, however, waits for all control planes.
+	// A new cluster is not created until all control planes are reachable.
 	if _, problems := standard(t, nil, "cp1"); len(blocking(problems)) == 0 {
 		t.Error("a new cluster is created without one of its control planes")
 	}

@@ -41,7 +41,7 @@ type Status struct {
 	// ControlPlanes lists the hosts with the control-plane role.
 	ControlPlanes []ControlPlaneStatus `json:"controlPlanes"`
 	Etcd          EtcdStatus           `json:"etcd"`
-	// EtcdEvents is the status of the etcd for events, or nil if none is configured.
+	// EtcdEvents is the status of the separate etcd cluster that stores Events, or nil if none is configured.
 	EtcdEvents *EtcdStatus    `json:"etcdEvents,omitempty"`
 	Endpoint   EndpointStatus `json:"endpoint"`
 	// Certificates lists all certificates on the hosts, sorted by host and path.
@@ -131,8 +131,8 @@ type EndpointStatus struct {
 	Public string `json:"public,omitempty"`
 	// Holders lists the hosts that hold the virtual IP. A healthy cluster has exactly one.
 	Holders []string `json:"holders,omitempty"`
-	// Paths shows whether an API server responds at Public, as seen from each host that uses that address or, if none
-	// does, from the control planes.
+	// Paths shows whether an API server responds at the endpoint's public address, as seen from each host that uses
+	// that address or, if none does, from the control planes.
 	Paths []BalancerStatus `json:"ways,omitempty"`
 }
 
@@ -155,7 +155,7 @@ type CertificateStatus struct {
 // VersionStatus lists the components that run one Kubernetes version.
 type VersionStatus struct {
 	Version string `json:"version"`
-	// Of names the components, for example "kubelet on w1".
+	// Of names the components that run this version, for example "kubelet on w1".
 	Of []string `json:"of"`
 }
 
@@ -237,7 +237,7 @@ func (s *Session) queryHost(ctx context.Context, v *statusData, h v1alpha1.Host)
 	}
 	unhealthy, err = client.Check(limited, probes)
 	if unhealthy != nil {
-		err = nil // permanent failures are included in unhealthy
+		err = nil // probes that failed permanently are already in the returned map
 	}
 	return found, unhealthy, err
 }
@@ -245,7 +245,7 @@ func (s *Session) queryHost(ctx context.Context, v *statusData, h v1alpha1.Host)
 // kubeletUnit is the kubelet's standard systemd unit name.
 const kubeletUnit = "kubelet.service"
 
-// queryAPI queries the API from the first control plane that is able to.
+// queryAPI reads the state of nodes and workloads from the API, trying each ready control plane until one succeeds.
 func (s *Session) queryAPI(ctx context.Context, v *statusData) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()

@@ -52,7 +52,7 @@ type world struct {
 	pods     map[string][]container.StaticPodFound
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
-	saved    etcdmember.BackupsFound // reported by each control plane
+	saved    etcdmember.BackupsFound // the backups that each control plane reports
 }
 
 func newWorld(t *testing.T) *world {
@@ -253,8 +253,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// A second manifest of one of Kubewright's Pods is an error until apply moves it aside. For any other Pod it is only a
-// warning.
+// A duplicate manifest of a static Pod that Kubewright manages is an error until apply moves it aside. For any other
+// Pod it is only a warning.
 func TestSecondManifests(t *testing.T) {
 	for _, c := range []struct {
 		ours           bool
@@ -290,7 +290,7 @@ func TestEtcdText(t *testing.T) {
 			m.Leader = ""
 			w.members["cp1"] = m
 		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
-		// The other two may have a quorum with each other.
+		// The two unreachable etcd members may have a quorum with each other.
 		{func(w *world) {
 			w.makeUnreachable("cp2")
 			w.makeUnreachable("cp3")
@@ -298,7 +298,7 @@ func TestEtcdText(t *testing.T) {
 			m.Leader = ""
 			w.members["cp1"] = m
 		}, "quorum unknown: 0 of 3 members are healthy, 2 unknown; a quorum needs 2"},
-		// A learner does not count.
+		// An etcd learner does not count toward the quorum.
 		{func(w *world) {
 			for name, m := range w.members {
 				m.Members = append(m.Members[:2:2], etcd.Member{ID: "a3", Name: "cp3", Learner: true})
@@ -324,7 +324,8 @@ func TestEtcdText(t *testing.T) {
 	}
 }
 
-// A failed report gives the state unknown. A host that is lost midway counts as unreachable.
+// If a query on a host fails, status shows the state as unknown. A host whose connection is lost midway counts as
+// unreachable.
 func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	w := newWorld(t)
 	w.look()
@@ -392,7 +393,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 	}
 }
 
-// Status runs the probes that the runtime and kubelet steps ensure, and reports one failure for each component.
+// Status runs the same health probes as the runtime and kubelet steps, and reports one failure for each component.
 func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["3 control planes, 2 workers"].input(t))
 	for _, name := range []string{runtime.Step, kubelet.Step} {

@@ -102,7 +102,7 @@ func (v *statusData) controlPlanes() []ControlPlaneStatus {
 		case s.APIServer.State == Healthy && !ready:
 			s.APIServer.State, s.APIServer.Why = Unhealthy, "running but not ready (/readyz)"
 		case s.APIServer.State == Unknown && ready && v.unreachable(h.Name) == "":
-			// it is ready, even if the container runtime did not report on it
+			// The API server is ready, even though the container runtime did not report its state.
 			s.APIServer.State, s.APIServer.Why = Healthy, ""
 		}
 		list = append(list, s)
@@ -129,7 +129,8 @@ func (v *statusData) nodes() []NodeStatus {
 		}
 		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
 		if kubelet != "" && s.State != Healthy {
-			s.State, s.Why = Unhealthy, kubelet // this explains why the node does not report to the API
+			// the kubelet's failure explains why the node does not report to the API
+			s.State, s.Why = Unhealthy, kubelet
 		} else if why != "" && v.unreachable(h.Name) != "" {
 			s.Why = v.unreachable(h.Name)
 		}
@@ -182,7 +183,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 		if m.Why == "" && said.ID == "" {
 			m.State, m.Why = Unhealthy, said.Unhealthy
 			if p := v.program(h.Name, e.Name); p.State == Unhealthy {
-				m.Why = p.Why // more informative than a connection error
+				m.Why = p.Why // the static Pod's problem is more informative than a connection error
 			}
 		}
 		if said.ID != "" {
@@ -196,7 +197,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 			case said.Unhealthy != "":
 				m.State, m.Why = Unhealthy, said.Unhealthy
 			}
-			// A member of the quorum has the most reliable member list. A learner does not return one.
+			// A member of the quorum has the most reliable etcd member list. A learner returns no list.
 			if s.Quorum != Healthy && !said.Learner {
 				s.Voters = len(said.Members) - count(said.Members, func(m etcd.Member) bool { return m.Learner })
 			}
@@ -211,7 +212,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 		s.Members = append(s.Members, m)
 	}
 	needed := s.Voters/2 + 1
-	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // too few even if all unknown members were healthy
+	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // no quorum even if all unknown members were healthy
 		s.Quorum = Unhealthy
 	}
 	s.MayFail = max(0, s.Healthy-needed)

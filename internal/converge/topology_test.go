@@ -41,15 +41,15 @@ const (
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\ncontrolPlane: {standalone: true}\n"
 )
 
-// topology returns the steps and findings for a cluster file. Hosts named in is get those Kubernetes facts; the rest
-// are fresh machines.
+// topology returns the steps and findings for a cluster file. Hosts in the given map get those Kubernetes facts; the
+// rest are fresh machines.
 func topology(t *testing.T, file string, is map[string]facts.Kubernetes, leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
 	return topologyFunc(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
 }
 
-// topologyFunc is like topology, but calls is to set up the facts of each host.
+// topologyFunc returns the steps and findings for a cluster file, using a callback to set up the facts of each host.
 func topologyFunc(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
@@ -61,7 +61,7 @@ func topologyFunc(t *testing.T, file string, is func(name string, f *facts.Host)
 	return steps, problems
 }
 
-// inputFor returns the Input for a cluster file, calling is to set up the facts of each host.
+// inputFor returns the Input for a cluster file, using a callback to set up the facts of each host.
 func inputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Input {
 	t.Helper()
 	c := loadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
@@ -82,7 +82,7 @@ func inputFor(t *testing.T, file string, is func(name string, f *facts.Host), le
 	return w
 }
 
-// waitsFor reports whether step depends on other, directly or indirectly.
+// waitsFor reports whether the first given step depends on the second, directly or indirectly.
 func waitsFor(steps []plan.Step, step, other plan.StepID) bool {
 	seen := map[plan.StepID]bool{}
 	for next := []plan.StepID{step}; len(next) > 0; next = next[1:] {
@@ -192,7 +192,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 	}
 }
 
-// withEtcdMembers gives each host in addresses a running etcd member at that address.
+// withEtcdMembers gives each listed host a running etcd member at the given address.
 func withEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {

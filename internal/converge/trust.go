@@ -21,7 +21,7 @@ import (
 // credible returns the facts of the session's hosts without the claims that a host has no authority to make.
 func (s *Session) credible(hosts map[string]facts.Host) map[string]facts.Host {
 	file := s.file
-	if len(s.renamed) > 0 { // these hosts use their old names until they have been removed
+	if len(s.renamed) > 0 { // renamed hosts keep their old names until they have been removed
 		spec := *file.Cluster
 		spec.Hosts = slices.Clone(spec.Hosts)
 		for i, h := range spec.Hosts {
@@ -32,8 +32,8 @@ func (s *Session) credible(hosts map[string]facts.Host) map[string]facts.Host {
 	return credibleFacts(file, hosts)
 }
 
-// credibleFacts filters the facts of the hosts in the cluster file and of those that are leaving. Only control plane
-// and etcd hosts of the file keep their inventory.
+// credibleFacts removes untrusted claims from the facts of the hosts, including hosts that are being removed. The
+// stored host list (inventory) is accepted only from control-plane and etcd hosts in the cluster file.
 func credibleFacts(c *cluster.Cluster, reported map[string]facts.Host) map[string]facts.Host {
 	hosts := make(map[string]facts.Host, len(reported))
 	for name, f := range reported {
@@ -101,8 +101,8 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 	if c.Etcd.External.Wanted() {
 		return trusted
 	}
-	// The inventory shows a host's new roles before its member is removed, and does not record which hosts store
-	// events, so also follow the etcd member lists.
+	// Also trust the hosts in the etcd member lists. The inventory is not enough: it shows a host's new roles before
+	// its etcd member is removed, and does not record which hosts run the etcd for Events.
 	for ; len(pending) > 0; pending = pending[1:] {
 		names, addresses := etcdMembersKnownTo(hosts[pending[0]].Kubernetes)
 		for _, name := range names {
@@ -120,9 +120,9 @@ func hadCoreRole(h facts.InventoryHost) bool {
 	return slices.Contains(h.Roles, string(v1alpha1.ControlPlane)) || slices.Contains(h.Roles, string(v1alpha1.Etcd))
 }
 
-// etcdMembersKnownTo returns the etcd members that a host's own members list or that its API server uses.
+// etcdMembersKnownTo returns the etcd members that appear in a host's etcd member lists or in its API server's flags.
 func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
-	// An override has the form "/events#URL;URL".
+	// A value of --etcd-servers-overrides has the form "/events#URL;URL".
 	urls := strings.FieldsFunc(k.Settings[facts.EtcdServers]+","+k.Settings[facts.EtcdOverrides],
 		func(r rune) bool { return strings.ContainsRune(",;#", r) })
 	for _, m := range slices.Concat(k.Etcd.Members, k.Events.Members) {
@@ -136,7 +136,8 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 	return names, addresses
 }
 
-// unknownImage replaces the images of an untrusted host's static Pods, whose versions would select an upgrade stage.
+// unknownImage replaces the image names that an untrusted host reports for its static Pods, so that their versions
+// cannot influence an upgrade.
 const unknownImage = "unknown"
 
 // aboutItself filters the facts of an untrusted host. It keeps what the host has on its disk, so that leftovers of a
@@ -147,7 +148,8 @@ func aboutItself(k facts.Kubernetes) facts.Kubernetes {
 		return facts.Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}
 	}
 	k.Etcd, k.Events = onDisk(k.Etcd), onDisk(k.Events)
-	k.Formed = k.Formed && k.External == "" // without External, it would mean that Kubewright runs etcd
+	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
+	k.Formed = k.Formed && k.External == ""
 	k.Shared, k.Keys, k.Settings, k.External, k.Restoring = nil, rotation.State{}, nil, "", nil
 	k.Manifests = maps.Clone(k.Manifests)
 	for name := range k.Manifests {

@@ -61,7 +61,8 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 			err := env.Files.Write("/proc/sys/kernel/random/boot_id", resource.Attributes{}, strings.NewReader("x\n"))
 			here, there := net.Pipe()
 			go func() {
-				_ = agent.Serve(t.Context(), there, agent.ServeOptions{Env: *env, // ends with the session
+				// the agent stops when the session ends
+				_ = agent.Serve(t.Context(), there, agent.ServeOptions{Env: *env,
 					Facts: func(context.Context, *resource.Env) (facts.Host, error) { return at[h.Address], nil }})
 			}()
 			return here, err
@@ -137,7 +138,8 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 	}
 }
 
-// A recorded claim would prevent the other host from being removed when it is later dropped from the cluster file.
+// If a host reports another host's machine ID, that ID is not stored for it. Storing it would prevent the real owner
+// from being removed when it is later dropped from the cluster file.
 func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
 	c, c1 := model(t), hostInCluster("c1", "x")
 	c1.Inventory = inventoryWith(c)
@@ -148,11 +150,11 @@ func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
 }
 
 func TestHostsStayTrustedUntilTheirMemberIsRemoved(t *testing.T) {
-	const url = "https://10.0.0.4:2379" // w1
+	const url = "https://10.0.0.4:2379" // the address of w1
 	members := func(m facts.EtcdMember) facts.Etcd { return facts.Etcd{Members: []facts.EtcdMember{m}} }
 	for _, c := range []struct {
 		name   string
-		role   v1alpha1.Role // of w1 in the inventory
+		role   v1alpha1.Role // the role of w1 in the inventory
 		c1, w2 facts.Kubernetes
 		want   bool
 	}{
@@ -181,8 +183,8 @@ func TestHostsStayTrustedUntilTheirMemberIsRemoved(t *testing.T) {
 	}
 }
 
-// A former control plane is trusted about its own CA keys, so that they are removed from it. They do not count as a
-// surviving copy.
+// A former control plane is trusted about its own CA keys, so that the keys are removed from it. Those keys do not
+// count as a surviving copy for the cluster.
 func TestCAKeysOnAWorker(t *testing.T) {
 	w := topologies(t)["running, nothing changes"].input(t)
 	f := w.Hosts["w1"]
@@ -197,7 +199,8 @@ func TestCAKeysOnAWorker(t *testing.T) {
 	}
 }
 
-// Each claim changes the decision when it is believed, and must not change it after the facts are filtered.
+// Each false claim by a worker would change a decision if it were trusted, and must have no effect after the facts are
+// filtered.
 func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 	quorum := facts.Kubernetes{Formed: true,
 		Etcd: facts.Etcd{ID: "f", Quorum: true, Members: []facts.EtcdMember{{ID: "f", Name: "w1"}}}}
@@ -226,7 +229,7 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 			}},
 	} {
 		w := inputFor(t, planesFile+workerFile, func(name string, f *facts.Host) {
-			if name != "w1" { // members with data that have lost their quorum
+			if name != "w1" { // the other hosts have etcd data but no quorum
 				f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true},
 					CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
 			}

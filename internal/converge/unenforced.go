@@ -18,7 +18,7 @@ func (s *Session) checkNetworkPolicies(ctx context.Context) []plan.Finding {
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	found, _ := s.queryPodTargets(limited) // the steps report an unreachable API
+	found, _ := s.queryPodTargets(limited) // ignore the error: the plan's steps report an unreachable API
 	return unenforced(s.o.Cluster.Network, found)
 }
 

@@ -26,7 +26,7 @@ func checkMountsForRecovery(e cluster.EtcdCluster, hosts map[string]facts.Host) 
 	return mountError("etcd was not recovered", mounts.EtcdBlockers(e, hosts))
 }
 
-// mountError returns nil if no mount is missing.
+// mountError returns an error that lists the missing mounts, or nil if no mount is missing.
 func mountError(result string, missing []plan.Finding) error {
 	var all []error
 	for _, f := range missing {

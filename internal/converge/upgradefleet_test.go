@@ -181,7 +181,7 @@ func (f *upgradeFleet) kubelet(name, before string) string {
 	return before
 }
 
-// left returns the steps that are not done yet.
+// left returns the upgrade steps that are not done yet.
 func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 	ahead := strings.Contains(f.next, "/")
 	for _, s := range steps {
@@ -277,7 +277,7 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	return nil
 }
 
-// allowed checks the invariants when a step starts.
+// allowed checks the upgrade's safety rules when a step starts.
 func (f *upgradeFleet) allowed(s plan.Step) {
 	if f.minor {
 		f.allowedInMinor(s)

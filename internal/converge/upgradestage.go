@@ -22,18 +22,20 @@ import (
 // second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
 // etcd members.
 type stage struct {
-	// bundle is the version that the cluster runs in this stage.
+	// bundle is the release bundle of the Kubernetes version that the cluster runs in this upgrade stage.
 	bundle *bundle.Bundle
-	// ahead provides the control plane binaries during the first stage. It is nil otherwise.
+	// ahead is the newer release bundle, which provides the control plane binaries while they emulate the older
+	// version. It is nil at other times.
 	ahead *bundle.Bundle
-	// previous is the version that the cluster runs until the second stage begins. It is nil otherwise.
+	// previous is the release bundle of the older version, set only when the API servers are about to stop emulating
+	// it.
 	previous *bundle.Bundle
 }
 
 // server describes the API server that is currently configured on a control plane.
 type server struct {
 	host, version  string // version of the binary, such as "v1.37.3"
-	effectiveMinor int    // the minor version that it emulates, or its own
+	effectiveMinor int    // the minor version that the API server emulates, or else that of its binary
 	unchanged      time.Duration
 }
 
@@ -56,7 +58,7 @@ func (w Input) servers() []server {
 	return list
 }
 
-// stage returns the next stage on the way to the wanted bundle, and findings about the upgrade.
+// stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
 func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
 	other := slices.IndexFunc(servers,
@@ -72,7 +74,7 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 				is.version, is.host, wanted.Kubernetes)}}
 	}
 	if w.Restore != nil {
-		return last, nil // the restore discards the stored data
+		return last, nil // skip the upgrade checks, because the restore discards the stored data
 	}
 	servers, problems := w.checkDowngrade(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
@@ -88,7 +90,7 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 		}
 	}
 	if reached.effectiveMinor == to {
-		// Some may already run the new version, after an unfinished run.
+		// Some API servers may already run the new version, after an unfinished run.
 		older := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes })
 		from := servers[max(older, 0)]
 		return last, []plan.Finding{{Careful: true,
@@ -133,8 +135,8 @@ func (w Input) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle
 	return list, nil
 }
 
-// minorStage returns the stage of the upgrade from minor version reached to the next one. ahead is true if all API
-// servers already run the newer binaries.
+// minorStage returns the stage of the upgrade from the given minor version to the next. The ahead argument is true if
+// all API servers already run the newer binaries.
 func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
 	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
 	if lacks != nil {
@@ -167,7 +169,7 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 	if ahead {
 		return now, waits
 	}
-	// Such a server exists, because otherwise ahead would be true.
+	// An API server with the older binary exists, because the case in which all are upgraded returned above.
 	older := slices.IndexFunc(servers, func(s server) bool { return minor(s.version) == reached })
 	return now, []plan.Finding{{Careful: true,
 		Message: fmt.Sprintf(
@@ -178,8 +180,8 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 			servers[older].version, next.Kubernetes, reached, before.Kubernetes, reached+1)}}
 }
 
-// checkDowngrade returns the API servers from which to derive the stage, and blocking findings if the wanted minor
-// version is older than that of an API server or of etcd.
+// checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
+// minor version is older than the version of an API server or of etcd.
 func (w Input) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
 	to := minor(wanted.Kubernetes)
 	var others []server
@@ -251,7 +253,8 @@ func (w Input) newerEtcd(b *bundle.Bundle) string {
 // etcdVersion returns the minor version of an etcd image, such as "v3.7" for registry.k8s.io/etcd:3.7.4-0.
 func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image)) }
 
-// secondStageBlockers returns what the second stage is waiting for, or nil if it can begin.
+// secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
+// if there are none.
 func (w Input) secondStageBlockers(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
@@ -298,7 +301,7 @@ func (w Input) bundleForMinor(version int, wanted *bundle.Bundle, servers []serv
 		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
 	var found *bundle.Bundle
-	for _, b := range w.Bundles { // sorted newest first
+	for _, b := range w.Bundles { // the bundles are sorted newest first
 		if minor(b.Kubernetes) != version || b.Platform != wanted.Platform || runs != "" &&
 			semver.Compare(b.Kubernetes, runs) < 0 {
 			continue

@@ -8,16 +8,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Watch collects the status repeatedly over the same connections. It calls begin before each refresh and show with the
-// result, then waits for the interval every. Unreachable hosts, including those that were never reachable, are
-// reconnected in the background without delaying a refresh. Watch returns when ctx is done or show fails.
+// Watch collects the status repeatedly over the same connections, pausing for the given interval. It calls the begin
+// callback before each refresh and the show callback with the result. Unreachable hosts, including those that were
+// never reachable, are reconnected in the background without delaying a refresh. Watch returns when ctx is done or the
+// show callback fails.
 func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), show func(Status) error) error {
 	trying, stop := context.WithCancel(ctx)
 	var tries errgroup.Group
 	tries.SetLimit(maxHandshakes)
 	defer func() {
 		stop()
-		_ = tries.Wait() // errors are stored in the members
+		_ = tries.Wait() // connection errors are stored per host
 	}()
 	for {
 		begin()
@@ -69,10 +70,11 @@ func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
 			m.connecting = tries.TryGo(func() error {
 				start := time.Now()
 				client, of, err := f.reach(ctx, m.host)
-				_ = m.acquire(context.Background()) // the current user releases the member when its context ends
+				// any goroutine that is using the host releases it when its context ends
+				_ = m.acquire(context.Background())
 				defer m.release()
 				m.connecting = false
-				_ = f.recordAttempt(ctx, m, time.Since(start), client, of, err) // the error is stored in the member
+				_ = f.recordAttempt(ctx, m, time.Since(start), client, of, err) // the error is stored in m.err
 				return nil
 			})
 		}
@@ -81,8 +83,8 @@ func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
 	return nil
 }
 
-// connectedTo reports whether the member is connected, and records and reports a lost connection. The caller must have
-// acquired m.
+// connectedTo reports whether the host is connected, and records and reports a lost connection. The caller must have
+// called m.acquire.
 func (f *fleet) connectedTo(m *member) bool {
 	before := m.client != nil
 	if f.alive(m) {

@@ -40,7 +40,7 @@ func TestWatch(t *testing.T) {
 		before := f.hosts["w3"].connections
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		var shown [][]string // the unreachable hosts at each refresh
+		var shown [][]string // the unreachable hosts at each status refresh
 		begun, last := 0, time.Now()
 		err := s.Watch(ctx, every, func() { begun++ }, func(status converge.Status) error {
 			shown = append(shown, unreachable(status))

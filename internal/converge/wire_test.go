@@ -52,7 +52,7 @@ type flow struct {
 
 	mu     sync.Mutex
 	pieces []piece
-	last   time.Time // when the last piece arrives
+	last   time.Time // when the most recently written data arrives
 	err    error     // returned to the reader once all data is read
 	ended  chan struct{}
 	silent bool
@@ -118,7 +118,7 @@ func (f *flow) read(p []byte) (int, error) {
 		}
 		ended := f.ended
 		if f.err != nil {
-			ended = nil // already closed; deliver the data in transit first
+			ended = nil // the flow is already closed; deliver the data in transit first
 		}
 		f.mu.Unlock()
 		var arrived <-chan time.Time
@@ -133,8 +133,8 @@ func (f *flow) read(p []byte) (int, error) {
 	}
 }
 
-// end closes the flow with the error that the reader will get. Unless lose is true, the reader first gets the data in
-// transit.
+// end closes one direction of the connection with the error that the reader will get. The reader first gets the data in
+// transit, unless the caller asks to drop that data.
 func (f *flow) end(err error, lose bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
