@@ -93,7 +93,9 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	return o, nil
 }
 
-func isWithin(name, dir string) bool { return strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/") }
+func isWithin(name, dir string) bool {
+	return strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
+}
 
 func holdsData(env *resource.Env, dir string) (bool, error) {
 	names, err := env.Files.List(dir)
