@@ -105,7 +105,7 @@ func (d debian) checkLocalRelease() error {
 	}
 	if !slices.Contains(strings.Split(string(b), "\n"), "VERSION_CODENAME="+d.Release) {
 		return fmt.Errorf(
-			"Debian %s packages can only be collected on a machine that runs that release, and this one does not. "+
+			"packages for Debian %s can only be collected on a machine that runs that release, and this one does not. "+
 				"Build on such a machine, then transfer the bundle with \"kubewright bundle export\" and "+
 				"\"import\"", d.Release)
 	}

@@ -30,7 +30,7 @@ func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, e
 	// Without the final colon, the marker of "key-1" would match values of "key-10".
 	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
 		strings.Count(r.Marker, ":") < 5) {
-		return s, fmt.Errorf("the marker %q does not name a key; expected k8s:enc:PROVIDER:VERSION:KEY:", r.Marker)
+		return s, fmt.Errorf("the marker %q does not name a key; expected \"k8s:enc:PROVIDER:VERSION:KEY:\"", r.Marker)
 	}
 	s = storage{want: r, env: env, prefix: strings.TrimSuffix(path.Join("/", r.Prefix), "/") + "/"}
 	if s.api, err = r.open(ctx, env); err != nil {
