@@ -40,7 +40,7 @@ type Cause struct {
 	Title string `json:"title,omitempty"`
 	// Hosts lists the affected hosts. It is empty if the cause concerns the whole cluster.
 	Hosts []string `json:"hosts,omitempty"`
-	// Evidence lists the observations that point to this cause, each with its host.
+	// Evidence lists the observations that point to this cause. Cluster-wide observations have no host.
 	Evidence []Evidence `json:"evidence"`
 	// Remedy tells the user how to fix the cause.
 	Remedy string `json:"remedy"`

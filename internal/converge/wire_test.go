@@ -33,8 +33,8 @@ func (e *wireEnd) cut() {
 	e.out.end(errCut, true)
 }
 
-// silentFor is the time after which a stalled connection is abandoned. It matches internal/ssh, which gives up after
-// three unanswered keepalives.
+// silentFor is the time after which a stalled connection is abandoned. It matches internal/ssh, which closes a
+// connection when a keepalive gets no response for three intervals.
 const silentFor = 20 * time.Second
 
 // silence drops everything that either end writes from now on. Neither end notices until silentFor has passed.

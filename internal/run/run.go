@@ -86,7 +86,7 @@ type Result struct {
 	// Interrupted reports whether steps remain because the run was interrupted.
 	Interrupted bool
 	// Broken lists, by disruption group, the hosts that did not recover from a disruption in this run or an earlier
-	// one. These failures stop the rollout to the rest of the group.
+	// one. The rollout stops when their number reaches the group's StopAfter limit.
 	Broken map[string][]string
 }
 

@@ -23,7 +23,7 @@ import (
 //go:embed picture.html
 var page string
 
-// Write renders the timeline of the run with the given ID.
+// Write renders a timeline as an HTML page that is labeled with the run's ID.
 func Write(w io.Writer, id string, t *run.Timeline) error {
 	parsed, err := template.New("picture").Parse(page)
 	if err != nil {
