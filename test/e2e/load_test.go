@@ -62,7 +62,16 @@ func (l *load) unnoticed(t testing.TB, what string) {
 	t.Helper()
 	if n := l.failed(t, what); n > 0 {
 		t.Errorf("%s: %d requests failed", what, n)
+		l.o.logHealthChecks(t, "m4")
 	}
+}
+
+// logHealthChecks logs when and why a machine's load balancer marked API servers as down, and the load average. This
+// tells a fault in a rollout from a computer that was too busy to answer health checks.
+func (o operator) logHealthChecks(t testing.TB, machine string) {
+	t.Helper()
+	t.Log(o.try(t, machine, "cat /proc/loadavg; journalctl -q -o short-precise -u kubewright-endpoint | "+
+		"grep -E ' is (UP|DOWN)' | tail -n 40").Stdout)
 }
 
 // end stops the clients, and checks that no acknowledged write is missing and that the StatefulSet is ready.

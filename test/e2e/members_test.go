@@ -69,6 +69,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	})
 	if _, failed := writer.counts(); failed > 0 {
 		t.Errorf("%d requests failed during the rolling restart of the API servers", failed)
+		o.logHealthChecks(t, "m4")
 	}
 	kube := func(on, args string) string { t.Helper(); return o.on(t, on, kubectl+args) }
 
