@@ -40,7 +40,7 @@ type Holder struct {
 	// Who is the user, and From is the workstation.
 	Who  string `json:"who"`
 	From string `json:"from"`
-	// Since is when the holder started.
+	// Since is the time at which the holder started.
 	Since time.Time `json:"since"`
 	// Doing is the run's command, for example "apply prod".
 	Doing string `json:"doing"`
