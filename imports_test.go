@@ -22,19 +22,19 @@ var layers = [][]string{
 	{"internal/converge"},
 	{"internal/component/*", "internal/component/addon/*"},
 	{"internal/component"},
-	{"internal/run", "internal/renewal"},
-	{"internal/agent"},
-	{"internal/plan", "internal/staticpod"},
+	{"internal/engine/run", "internal/host/renewal"},
+	{"internal/host/agent"},
+	{"internal/engine/plan", "internal/resource/staticpod"},
 	{"internal/resource"},
-	{"internal/backup", "internal/registry"},
-	{"internal/kube", "internal/etcd"},
-	{"internal/ssh", "internal/bundle", "internal/machines"},
-	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/importer", "internal/sizing"},
-	{"internal/facts", "internal/event", "internal/measure"},
-	{"internal/rotation"},
-	{"internal/pki"},
+	{"internal/host/backup", "internal/host/registry"},
+	{"internal/client/kube", "internal/client/etcd"},
+	{"internal/client/ssh", "internal/bundle", "internal/machines"},
+	{"internal/cluster", "internal/config/clusterfile", "internal/config/draft", "internal/config/importer", "internal/config/sizing"},
+	{"internal/cluster/facts", "internal/engine/event", "internal/host/measure"},
+	{"internal/cluster/rotation"},
+	{"internal/cluster/pki"},
 	{"api/v1alpha1"},
-	{"internal/timing"},
+	{"internal/cluster/timing"},
 }
 
 // layerOf returns the entry that covers a package, given by its path in the module, and the index of its layer, or -1.
@@ -106,12 +106,12 @@ func TestUpwardSeesEveryWrongArrow(t *testing.T) {
 		{"internal/cli", "internal/machines", false},
 		{"internal/machines", "internal/cli", true},
 		{"internal/machines", "internal/machines/inside", false},
-		{"internal/machines", "internal/ssh", true}, // same layer
-		{"internal/component/etcd", "internal/plan", false},
+		{"internal/machines", "internal/client/ssh", true}, // same layer
+		{"internal/component/etcd", "internal/engine/plan", false},
 		{"internal/component/etcd", "internal/component/kubelet", true},
 		{"internal/component/etcd", "internal/component/addon/metrics", true},
 		{"internal/component/addon/metrics", "internal/component/addon/dashboard", true},
-		{"internal/agent", "internal/run", true},
+		{"internal/host/agent", "internal/engine/run", true},
 		{"internal/helpers", "api/v1alpha1", true}, // not in the table
 		{"internal/cli", "internal/util", true},
 	} {

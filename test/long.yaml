@@ -22,22 +22,22 @@ setups:
 # Names for sets of paths, for use in covers.
 areas:
   all: [api, cmd, internal, distro, go.mod]
-  engine: [internal/run, internal/plan, internal/agent, internal/converge, internal/timing]
+  engine: [internal/engine/run, internal/engine/plan, internal/host/agent, internal/converge, internal/cluster/timing]
   bundle: [internal/bundle, distro]
   hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
-    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/agent]
+    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/host/agent]
   nodes: [internal/component/kubelet, internal/component/node, internal/component/leave, internal/resource/kubeapi,
-    internal/kube]
+    internal/client/kube]
   etcd: [internal/component/etcd, internal/component/controlplane, internal/resource/etcdmember,
-    internal/resource/mount, internal/etcd, distro/etcd]
+    internal/resource/mount, internal/client/etcd, distro/etcd]
   endpoint: [internal/component/loadbalancer]
   network: [internal/component/network, internal/component/kubeproxy, internal/component/addon, distro/calico,
     distro/flannel, distro/coredns]
   runtime: [internal/component/runtime, internal/resource/container, distro/containerd, distro/cri-o, distro/docker]
-  registry: [internal/registry, internal/component/registry, internal/component/loadbalancer, distro/registry]
-  backup: [internal/backup, internal/component/backups, internal/converge]
-  renewal: [internal/renewal, internal/component/renewals, internal/pki, internal/resource/credential, internal/timing]
-  keys: [internal/rotation, internal/pki, internal/component/authority, internal/resource/credential, internal/converge]
+  registry: [internal/host/registry, internal/component/registry, internal/component/loadbalancer, distro/registry]
+  backup: [internal/host/backup, internal/component/backups, internal/converge]
+  renewal: [internal/host/renewal, internal/component/renewals, internal/cluster/pki, internal/resource/credential, internal/cluster/timing]
+  keys: [internal/cluster/rotation, internal/cluster/pki, internal/component/authority, internal/resource/credential, internal/converge]
 
 # name       a function in test/e2e, or any name if run is set
 # run        a shell command, for a test that is not in test/e2e
@@ -68,7 +68,7 @@ tests:
     needs: [bundles]
     covers: [internal/resource/kubeapi]
   - name: registry-programs
-    run: test/with-programs.sh -race ./internal/registry
+    run: test/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]
     covers: [registry]
 
@@ -90,13 +90,13 @@ tests:
   - name: TestRefusals
     covers: [internal/machines, test/e2e/refusals_test.go]
   - name: TestSSH
-    covers: [internal/ssh, test/e2e/ssh_test.go]
+    covers: [internal/client/ssh, test/e2e/ssh_test.go]
   - name: TestLikeSSH
-    covers: [internal/ssh, test/e2e/sshconfig_test.go]
+    covers: [internal/client/ssh, test/e2e/sshconfig_test.go]
   - name: TestAuthorize
-    covers: [internal/ssh, test/e2e/authorize_test.go]
+    covers: [internal/client/ssh, test/e2e/authorize_test.go]
   - name: TestLaunch
-    covers: [internal/ssh, internal/agent, test/e2e/launch_test.go]
+    covers: [internal/client/ssh, internal/host/agent, test/e2e/launch_test.go]
   - name: TestPackagesReplace
     needs: [bundles]
     covers: [internal/resource/ospackage, internal/component/timesync, test/e2e/packages_test.go]
@@ -271,10 +271,10 @@ tests:
   # Settings
   - name: TestSettings
     needs: [bundles]
-    covers: [internal/component/controlplane, internal/staticpod, nodes, test/e2e/settings_test.go]
+    covers: [internal/component/controlplane, internal/resource/staticpod, nodes, test/e2e/settings_test.go]
   - name: TestSingleSignOn
     needs: [bundles]
-    covers: [internal/component/controlplane, internal/staticpod, nodes, test/e2e/sso_test.go]
+    covers: [internal/component/controlplane, internal/resource/staticpod, nodes, test/e2e/sso_test.go]
   - name: TestBadSettings
     needs: [bundles]
     covers: [engine, internal/component, test/e2e/badsettings_test.go]

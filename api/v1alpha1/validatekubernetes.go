@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/kubewright/kubewright/internal/timing"
+	"github.com/kubewright/kubewright/internal/cluster/timing"
 )
 
 // maxPodsLimit is the highest accepted kubelet.maxPods. It is far above what the kubelet is tested with.

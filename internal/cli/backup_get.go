@@ -13,8 +13,8 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/backup"
 	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/host/backup"
 )
 
 func newBackupGet(components Components) *cobra.Command {

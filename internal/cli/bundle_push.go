@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/pki"
-	"github.com/kubewright/kubewright/internal/registry/push"
+	"github.com/kubewright/kubewright/internal/bundle/push"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // pushFlags holds the flags of "bundle push".

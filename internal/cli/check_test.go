@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // TestShowChecks renders the JSON golden files of package converge as text.

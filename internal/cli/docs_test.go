@@ -80,7 +80,7 @@ func needsNoMachines(words []string) bool {
 // that every command has an end-to-end run.
 func TestDocumentedCommands(t *testing.T) {
 	example := exampleFile(t)
-	sources, err := filepath.Abs("../importer/testdata")
+	sources, err := filepath.Abs("../config/importer/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 

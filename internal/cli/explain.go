@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
-	"github.com/kubewright/kubewright/internal/draft"
+	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
 func newExplain() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 

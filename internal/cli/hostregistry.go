@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/registry"
+	"github.com/kubewright/kubewright/internal/host/registry"
 )
 
 // newHostRegistry returns the internal command that systemd runs on hosts with the registry role.

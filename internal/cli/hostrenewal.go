@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/agent"
-	"github.com/kubewright/kubewright/internal/renewal"
+	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/local"
 )

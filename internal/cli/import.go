@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
-	"github.com/kubewright/kubewright/internal/draft"
-	"github.com/kubewright/kubewright/internal/importer"
+	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/importer"
 )
 
 func newImport() *cobra.Command {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/importer"
+	"github.com/kubewright/kubewright/internal/config/importer"
 )
 
 func importSample(t *testing.T, name string) string {
 	t.Helper()
-	path, err := filepath.Abs("../importer/testdata/" + name)
+	path, err := filepath.Abs("../config/importer/testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

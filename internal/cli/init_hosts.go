@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/draft"
+	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
 // hostForm is the syntax of a host on the command line.

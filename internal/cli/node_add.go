@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/clusterfile"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
 func newNodeAdd(components Components, file *string) *cobra.Command {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.

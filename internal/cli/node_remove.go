@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/clusterfile"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
 func newNodeRemove(components Components, file *string) *cobra.Command {

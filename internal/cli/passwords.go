@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/ssh"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
 // passwordFrom runs the shell command given with a flag, and returns its output as a password.

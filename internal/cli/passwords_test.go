@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/ssh"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
 func TestTypedPasswords(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/facts"
 )
 
 func TestWhoIsAskedForTheClusterFile(t *testing.T) {

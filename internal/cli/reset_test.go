@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // TestOutcomes checks which outcome, such as "failed" or "declined", the run history shows for each kind of error.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // TestDrawRun checks that a run's timeline is written to a file with mode 0600, or to standard output.

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/draft"
-	"github.com/kubewright/kubewright/internal/sizing"
+	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/sizing"
 )
 
 // sizeFlags holds the flags of the size command.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/draft"
+	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
 func newValidate() *cobra.Command {

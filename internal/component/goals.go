@@ -2,7 +2,7 @@ package component
 
 import (
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // This file defines all goals: named states that steps can wait for. A component provides a goal if its steps bring

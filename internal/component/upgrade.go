@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/rotation"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // APIVersion returns the Kubernetes version in a host's API server manifest, such as "v1.37.1", or "" if there is no

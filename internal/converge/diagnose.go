@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/host/measure"
 )
 
 // DNSCacheTarget is the kind of Pod network probe that queries the DNS cache on the Pod's own node.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/kubelet"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/staticpod"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // extraArgs warns about flags in the cluster file that disable important defaults, and rejects relative paths, which do

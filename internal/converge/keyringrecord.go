@@ -8,10 +8,10 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/rotation"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // This file holds the keyring methods that use the key record, the file on control planes that stores keys and their

@@ -3,7 +3,7 @@ package converge
 import (
 	"fmt"
 
-	"github.com/kubewright/kubewright/internal/rotation"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 )
 
 // KeyStatus describes the rotation state of one of the cluster's keys.

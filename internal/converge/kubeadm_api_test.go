@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/kubewright/kubewright/internal/kube"
-	kubefake "github.com/kubewright/kubewright/internal/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"

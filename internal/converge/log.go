@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/timesync"
-	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 )

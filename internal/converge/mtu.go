@@ -6,9 +6,9 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // smallMTU warns about the node with the smallest MTU if Pods can send larger packets than it carries. The Pod MTU is

@@ -13,10 +13,10 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // testdata/order records the order of all steps for a range of clusters, so that reviewers can see how a change affects

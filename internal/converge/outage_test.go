@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // A voting etcd member that is not in the cluster file raises the quorum that a restart must preserve; a learner does

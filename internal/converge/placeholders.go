@@ -3,9 +3,9 @@ package converge
 import (
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // unreachableSteps returns a placeholder step for each unreachable host that would provide goals, the named

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/facts"
 )
 
 // docs/reference/ports.md lists exactly the ports that components declare: open ports in its first table, the rest in

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // findsOnly fails the test unless the status has one finding for each text.

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/measure"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 func parsed(t *testing.T, more string) *v1alpha1.Cluster {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // called returns the facts of a host in the cluster with the given ID and name.

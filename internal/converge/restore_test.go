@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // etcd revisions never decrease, even if an old backup is restored after a newer backup.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 

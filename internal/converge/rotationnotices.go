@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component/backups"
-	"github.com/kubewright/kubewright/internal/pki"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/rotation"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // idleKeyFindings returns the warnings about a key that is not being rotated.

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/runtime"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // checkSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes

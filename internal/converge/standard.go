@@ -28,7 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // Standard returns all components of a cluster. Each component declares the prerequisites of its own steps.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // Status works while another run holds the locks and a host is down, and it changes nothing.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // TestStages checks which bundles a cluster uses next, given its API servers and the version in its file. In servers,

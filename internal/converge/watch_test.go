@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // unreachable returns the hosts that a status reports as unreachable.

@@ -33,7 +33,7 @@ func (e *wireEnd) cut() {
 	e.out.end(errCut, true)
 }
 
-// silentFor is the time after which a stalled connection is abandoned. It matches internal/ssh, which closes a
+// silentFor is the time after which a stalled connection is abandoned. It matches internal/client/ssh, which closes a
 // connection when a keepalive gets no response for three intervals.
 const silentFor = 20 * time.Second
 

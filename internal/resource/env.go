@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/kube"
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // Dir is Kubewright's state directory on a host.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // board holds the state of a run for the live display: the running steps and their start times, the waiting hosts and

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // hostLine holds the cells of a host's row in the live progress display.

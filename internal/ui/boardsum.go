@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the

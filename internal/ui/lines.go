@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // longWait is the time that a host must wait for other hosts before the wait is logged. Shorter waits are frequent, and

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // frameTime is the minimum interval between redraws, and the delay until a resize is noticed.

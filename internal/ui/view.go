@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // View displays the events of a run.

@@ -20,18 +20,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	record "github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/machines"
-	"github.com/kubewright/kubewright/internal/plan"
-	record "github.com/kubewright/kubewright/internal/run"
-	"github.com/kubewright/kubewright/internal/ssh"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/machines"
-	"github.com/kubewright/kubewright/internal/pki"
 )
 
 // castWebhook holds the manifests of the cast except its clients. Its format arguments are the webhook's certificate,

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // operator simulates a user, with a cluster file and a separate home directory, who manages a fixture's machines.

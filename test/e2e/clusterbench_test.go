@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // lookUp queries the name server at $dns over TCP for the kubernetes Service. The query is a length, a header and a

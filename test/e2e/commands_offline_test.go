@@ -32,7 +32,7 @@ func (o operator) runFileCommands(t *testing.T) {
 	o.prints(t, o.address(t, "m1")+":6443", "endpoint", "config")
 	o.write(t, file, o.must(t, "size", "--nodes", "20"))
 	o.must(t, "validate")
-	source, err := filepath.Abs("../../internal/importer/testdata/rke-minimal/cluster.yml")
+	source, err := filepath.Abs("../../internal/config/importer/testdata/rke-minimal/cluster.yml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // checkInitLook runs "init --look". Each host in the resulting file must be named after its hostname, and preceded by a

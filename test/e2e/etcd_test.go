@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/etcd"
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // documented returns the first shell block that follows some text in a documentation page.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // TestExternal builds a cluster with an external etcd and an external load balancer. Three etcd members and HAProxy run

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // TestFullEtcd fills the etcd database until it rejects writes, and frees it in three ways: with the exact commands in

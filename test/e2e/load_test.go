@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // guarded holds a PodDisruptionBudget that allows one of the Service's Pods to be unavailable, and a StatefulSet.

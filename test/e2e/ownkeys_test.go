@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // small is a cluster with one control plane node and one worker, for tests that change its cluster file.

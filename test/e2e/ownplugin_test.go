@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/machines"
-	"github.com/kubewright/kubewright/internal/plan"
 )
 
 // TestOwnPlugin leaves the network plugin and the cloud controller manager to the user. The test acts as the controller

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // podNetwork runs status and returns the result. It logs the Pod network summary and the findings.

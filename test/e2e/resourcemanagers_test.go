@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // TestCPUAndMemory checks the capacity hints of status, and changes the CPU manager and memory manager policies in a

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/converge"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // applyRotation runs apply and logs its timeline. It returns the messages about what the rotations are waiting for.

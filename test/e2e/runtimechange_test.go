@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // socketUser is a Pod that mounts the Docker socket, as CI runners do.

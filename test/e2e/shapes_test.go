@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // TestSecondReference builds the cluster in docs/examples/standalone.yaml, without IPIP and IPVS, which the test

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/ssh"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
 // TestSSH connects to a real sshd: as each user, through a bastion, to a machine that loses power, and to a reinstalled

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/ssh"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
 // sshHome is a home directory, with two machines to connect to.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/etcd"
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // staleEtcdMember rolls a member back to an older copy of its data, and then gives its replacement the data of the

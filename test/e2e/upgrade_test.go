@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
 // patches returns the newest Kubernetes version with a bundle, and an older patch of the same minor version.

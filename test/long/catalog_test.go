@@ -75,7 +75,7 @@ func TestInvalidCatalog(t *testing.T) {
 
 func TestCovers(t *testing.T) {
 	c, err := parseCatalog([]byte(`
-areas: {engine: [internal/run]}
+areas: {engine: [internal/engine/run]}
 tests:
 - {name: TestA, covers: [engine, test/e2e/a_test.go]}
 - {name: unit, run: "true", covers: [engine]}`))
@@ -83,11 +83,11 @@ tests:
 		t.Fatal(err)
 	}
 	for file, want := range map[string][]string{
-		"internal/run/run.go":         {"TestA", "unit"},
-		"internal/run/run_test.go":    {"unit"},
-		"internal/run/testdata/a.txt": {"unit"},
-		"internal/runtime/run.go":     nil,
-		"test/e2e/a_test.go":          {"TestA"},
+		"internal/engine/run/run.go":         {"TestA", "unit"},
+		"internal/engine/run/run_test.go":    {"unit"},
+		"internal/engine/run/testdata/a.txt": {"unit"},
+		"internal/runtime/run.go":            nil,
+		"test/e2e/a_test.go":                 {"TestA"},
 	} {
 		var got []string
 		for _, test := range c.Tests {

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // Program holds the settings of a control plane component that go beyond kubeadm's defaults. "kubeadm upgrade" rewrites

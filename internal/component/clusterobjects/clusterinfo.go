@@ -3,7 +3,7 @@ package clusterobjects
 import (
 	"encoding/base64"
 
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
 // clusterInfo returns the kubeconfig for the cluster-info ConfigMap: the API endpoint and CA certificate, without

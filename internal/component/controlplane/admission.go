@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 const (

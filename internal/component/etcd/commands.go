@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/etcd"
 )
 
 // FreeSpace returns shell commands, one per line, that compact and defragment all members and clear the NOSPACE alarm.

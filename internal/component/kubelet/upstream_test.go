@@ -6,7 +6,7 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // The generated configuration, including the user's fields, passes strict decoding into the upstream type, both for

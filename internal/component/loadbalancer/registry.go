@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/registry"
+	"github.com/kubewright/kubewright/internal/host/registry"
 )
 
 // haproxyRegistry returns the HAProxy section for the cluster's registry, or "" if there is none. Any registry host can

@@ -1,5 +1,5 @@
 // Package registry plans the cluster's replicated image registry on hosts with the registry role: binaries, settings, a
-// certificate and units. It derives steps from the cluster model and the bundle. Package internal/registry implements
+// certificate and units. It derives steps from the cluster model and the bundle. Package internal/host/registry implements
 // serving and replication.
 package registry
 
@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/registry"
+	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )

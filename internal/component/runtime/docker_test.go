@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/plan/plantest"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 )
 
 func fitDocker() facts.Docker {

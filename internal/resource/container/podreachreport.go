@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

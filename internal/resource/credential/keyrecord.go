@@ -4,8 +4,8 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // KeyRecord installs the rotation.Record on a control plane node. Its content is a secret that is generated on request,

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

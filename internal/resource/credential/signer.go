@@ -3,9 +3,9 @@ package credential
 import (
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Signer loads the named CA with which this control plane node currently signs.

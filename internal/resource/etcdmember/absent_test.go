@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	etcdfake "github.com/kubewright/kubewright/internal/etcd/fake"
+	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

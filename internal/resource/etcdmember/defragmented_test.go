@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/etcd"
-	etcdfake "github.com/kubewright/kubewright/internal/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	etcdfake "github.com/kubewright/kubewright/internal/etcd/fake"
+	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/fake"

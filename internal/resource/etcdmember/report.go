@@ -3,7 +3,7 @@ package etcdmember
 import (
 	"context"
 
-	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/systemd"

@@ -9,7 +9,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	etcdfake "github.com/kubewright/kubewright/internal/etcd/fake"
+	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/fake"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"

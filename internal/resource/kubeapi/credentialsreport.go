@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

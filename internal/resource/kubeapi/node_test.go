@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/kubewright/kubewright/internal/kube"
-	kubefake "github.com/kubewright/kubewright/internal/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/kube"
-	kubefake "github.com/kubewright/kubewright/internal/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

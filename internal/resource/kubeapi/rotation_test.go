@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/kube"
-	kubefake "github.com/kubewright/kubewright/internal/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"

@@ -10,8 +10,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/kubewright/kubewright/internal/etcd"
-	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )

@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	kubefake "github.com/kubewright/kubewright/internal/kube/fake"
+	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 // maxFull is the maximum number of hosts that get a detailed row in the timeline chart. Other hosts get a thin line.

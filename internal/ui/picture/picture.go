@@ -15,8 +15,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 

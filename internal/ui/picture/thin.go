@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/run"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 

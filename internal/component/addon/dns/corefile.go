@@ -2,7 +2,7 @@ package dns
 
 import (
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // corefile returns the user's Corefile if there is one. Otherwise it returns the Corefile of kubeadm v1.37.1, which

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // omittedPlugins returns the upstream plugins that CoreDNS lacks in a built bundle (distro/coredns/main.go).

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // maxUpstreams is the maximum number of servers that the forward plugin accepts.

@@ -12,7 +12,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // API is the socket path of a Docker Engine API. Kubewright calls the API directly, because a preinstalled Docker may

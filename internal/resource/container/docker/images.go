@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )

@@ -1,0 +1,73 @@
+package rotation
+
+import (
+	"maps"
+
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+)
+
+// Paths of key files on control plane nodes. The first three are the same as with kubeadm.
+const (
+	PKIDir               = "/etc/kubernetes/pki"
+	ServiceAccountKey    = PKIDir + "/sa.key"
+	ServiceAccountPublic = PKIDir + "/sa.pub"
+	EncryptionConfig     = "/etc/kubernetes/encryption.yaml"
+	// Signer is the controller manager's signing certificate and key while ca.crt may contain two CAs. The controller
+	// manager refuses to sign with a file that contains more than one.
+	Signer = PKIDir + "/ca-signer.pem"
+	// RecordPath is the file that holds the Record.
+	RecordPath = "/etc/kubernetes/keys.json"
+)
+
+// Path returns the file that defines which keys are trusted: the CA bundle, the public keys or the encryption
+// configuration.
+func (n Name) Path() string {
+	switch n {
+	case ServiceAccounts:
+		return ServiceAccountPublic
+	case Encryption:
+		return EncryptionConfig
+	}
+	return PKIDir + "/" + n.CA() + ".crt"
+}
+
+// KeyPath returns the file that holds the private or secret key.
+func (n Name) KeyPath() string {
+	switch n {
+	case ServiceAccounts:
+		return ServiceAccountKey
+	case Encryption:
+		return EncryptionConfig
+	}
+	return PKIDir + "/" + n.CA() + ".key"
+}
+
+// Contents returns the desired content of each file that the record manages, by path.
+func (r Record) Contents() (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for name, k := range r.Keys {
+		if !k.Recorded() {
+			continue
+		}
+		signs, other := []byte(r.Secrets[name].Old), []byte(r.Secrets[name].New)
+		if k.newSigns() {
+			signs, other = other, signs
+		}
+		files[name.KeyPath()] = signs
+		both := k.Stage.Reached(Trusting) && !k.Stage.Reached(Retiring)
+		switch {
+		case name != Encryption:
+			files[name.Path()] = []byte(k.Trust())
+		case both:
+			var err error
+			if files[EncryptionConfig], err = pki.MergeEncryption(signs, other); err != nil {
+				return nil, err
+			}
+		}
+		if name == Kubernetes && !k.Stage.Reached(Retiring) {
+			files[Signer] = pki.KeyPair{Certificate: []byte(k.Trust()), Key: signs}.Combined()
+		}
+	}
+	maps.DeleteFunc(files, func(_ string, content []byte) bool { return len(content) == 0 })
+	return files, nil
+}

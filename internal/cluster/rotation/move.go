@@ -1,0 +1,154 @@
+package rotation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+)
+
+// Wanted holds the key settings from the cluster file.
+type Wanted struct {
+	Keys map[Name]WantedKey
+	// Algorithm and Validity apply to newly generated CAs.
+	Algorithm pki.Algorithm
+	Validity  time.Duration
+	// Provider is the encryption provider for Resources. Both are empty if encryption at rest is off.
+	Provider  string
+	Resources []string
+}
+
+// WantedKey holds the cluster file's settings for one key.
+type WantedKey struct {
+	Generation, Distrust, Forget int
+	// Own is the user-supplied CA. Its Certificate is empty if there is none.
+	Own pki.KeyPair
+}
+
+// Source returns the digest of the user-supplied CA certificate, or "" if there is none.
+func (w WantedKey) Source() string {
+	if all := pki.Digests(w.Own.Certificate); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// Distrusts reports whether the user has distrusted the old generation of k, in which case the rotation does not wait
+// for anything that still depends on it.
+func (w WantedKey) Distrusts(k Key) bool { return w.Distrust > 0 && w.Distrust >= k.From }
+
+// Move is the next stage transition of a key.
+type Move struct {
+	Name       Name
+	Generation int
+	// From and To are the current and next stage. A move out of Done starts a rotation, and a move from Done to Done
+	// removes the bridge certificate.
+	From, To Stage
+	// Expired is true if the move skips stages because the old CA has expired, so there is nothing left to keep
+	// working.
+	Expired bool
+}
+
+// Begins reports whether the move starts a rotation by creating a new key.
+func (m Move) Begins() bool { return m.From == Done && m.To != Done }
+
+// Forgets reports whether the move removes the bridge certificate.
+func (m Move) Forgets() bool { return m.From == Done && m.To == Done }
+
+// Next returns the move that a key makes once all hosts have reached its current stage. A rotation in progress is
+// always finished, even if the cluster file has changed since it began. changed requests a new key without a new
+// generation.
+func (s State) Next(name Name, w WantedKey, changed bool) (m Move, moves bool) {
+	k := s.Key(name)
+	m = Move{Name: name, Generation: k.Generation, From: k.Stage, To: Done}
+	switch {
+	case k.Stage != Done:
+		m.To = stages()[slices.Index(stages(), k.Stage)+1]
+	case w.Generation > k.Generation || changed:
+		m.Generation, m.To = max(w.Generation, k.Generation), Made
+	case k.Bridge == "" || w.Forget < k.From:
+		return Move{}, false
+	}
+	return m, true
+}
+
+// Advance returns the record that results from applying moves. live reads a file from the control plane nodes and
+// returns nil if the file does not exist.
+func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, error), now time.Time) (Record, error) {
+	next := r.successor()
+	for _, m := range moves {
+		switch k := next.Keys[m.Name]; {
+		case m.Begins():
+			if err := next.begin(m, w, live, now); err != nil {
+				return Record{}, fmt.Errorf("starting the rotation of %s: %w", m.Name.Title(), err)
+			}
+		case m.Forgets():
+			k.Bridge = ""
+			next.Keys[m.Name] = k
+		}
+		next.enter(m.Name, m.To, now)
+	}
+	err := next.updateDigests()
+	return next, err
+}
+
+// begin records the current key as the old one and generates a new key.
+func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error), now time.Time) error {
+	was := r.Key(m.Name)
+	k, secret, err := newKey(m.Name, m.Generation, w, now)
+	if err != nil {
+		return err
+	}
+	k.Stage, k.From, k.OldChain = Made, was.Generation, was.LeafChain()
+	k.Retired = slices.DeleteFunc(slices.Clone(was.Retired), func(d string) bool { return d == k.Source })
+	var old pki.KeyPair
+	switch {
+	case k.From == 0: // kubelets trust the Kubernetes CA until they get a dedicated one
+		old.Certificate, err = live(Kubernetes.Path())
+	case m.Name == Encryption:
+		old.Key, err = live(EncryptionConfig)
+	default:
+		if old.Key, err = live(m.Name.KeyPath()); err == nil {
+			old.Certificate, err = live(m.Name.Path())
+		}
+	}
+	if err != nil {
+		return err
+	}
+	k.Old = string(old.Certificate)
+	if m.Name == Kubernetes || m.Name == FrontProxy { // only these CAs are trusted outside the hosts
+		cross, err := pki.CrossSign(old, []byte(k.New), now)
+		if err != nil {
+			return err
+		}
+		if cross != nil {
+			k.Bridge = string(cross) + k.OldChain
+		}
+	}
+	r.Keys[m.Name], r.Secrets[m.Name] = k, Secrets{Old: string(old.Key), New: secret}
+	return r.updateDigests()
+}
+
+// First returns the record for a new cluster. Its Serial is 0 if the cluster needs no record.
+func First(w Wanted, now time.Time) (Record, error) {
+	r := Record{}.successor()
+	for name, wanted := range w.Keys {
+		switch {
+		case wanted.Source() != "" || name == Kubelet && wanted.Generation > 0:
+			k, secret, err := newKey(name, wanted.Generation, w, now)
+			if err != nil {
+				return Record{}, fmt.Errorf("%s: %w", name.Title(), err)
+			}
+			r.Keys[name], r.Secrets[name] = k, Secrets{New: secret}
+			r.enter(name, Done, now)
+		case wanted.Generation > 1:
+			r.Keys[name] = Key{Generation: wanted.Generation, Stage: Done}
+		}
+	}
+	if len(r.Keys) == 0 {
+		return Record{}, nil
+	}
+	err := r.updateDigests()
+	return r, err
+}

@@ -1,0 +1,141 @@
+package rotation
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+)
+
+// format is the version of the record's file format.
+const format = 1
+
+// Record is the file on control plane nodes from which the files of all rotated keys are derived. It is replaced
+// atomically, so an interrupted run always leaves it at a complete stage.
+type Record struct {
+	Format int `json:"format"`
+	State
+	Secrets map[Name]Secrets `json:"secrets,omitempty"`
+}
+
+// Secrets holds the old and new private key, or encryption configuration. Old is dropped when the old key is retired.
+type Secrets struct {
+	Old string `json:"old,omitempty"`
+	New string `json:"new,omitempty"`
+}
+
+// Parse decodes a record. For nil content it returns the empty record of a cluster that has none.
+func Parse(content []byte) (Record, error) {
+	r := Record{Format: format}
+	if content == nil {
+		return r, nil
+	}
+	err := json.Unmarshal(content, &r) // not reported: it may quote a key
+	if r.Format > format {
+		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
+	}
+	unknown := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
+		k := r.Keys[name]
+		return !slices.Contains(Names(), name) || !k.Stage.Reached(Made) || k.Generation < 1 ||
+			!k.Recorded() && (k.Stage != Done || k.Bridge != "")
+	})
+	if err != nil || r.Serial < 1 || unknown {
+		return Record{}, fmt.Errorf("%s is corrupt. If another control plane node has an intact copy, move this "+
+			"one aside and run \"kubewright apply\"", RecordPath)
+	}
+	return r, nil
+}
+
+// Encode returns the content of the record file.
+func (r Record) Encode() ([]byte, error) { return json.MarshalIndent(r, "", "  ") }
+
+// successor returns a modifiable copy of r with the next serial number.
+func (r Record) successor() Record {
+	next := Record{Format: format, Secrets: map[Name]Secrets{},
+		State: State{Serial: r.Serial + 1, Keys: map[Name]Key{}, Files: r.Files, Former: map[string][]string{}}}
+	maps.Copy(next.Secrets, r.Secrets)
+	maps.Copy(next.Former, r.Former)
+	for name, k := range r.Keys {
+		k.Since = maps.Clone(k.Since)
+		next.Keys[name] = k
+	}
+	return next
+}
+
+// updateDigests recomputes the file digests after a change, and adds the previous digests to Former.
+func (r *Record) updateDigests() error {
+	contents, err := r.Contents()
+	before := r.Files
+	r.Files = map[string]string{}
+	for path, content := range contents {
+		r.Files[path] = fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+	}
+	for path, digest := range before {
+		if digest != r.Files[path] && !slices.Contains(r.Former[path], digest) {
+			r.Former[path] = append(slices.Clip(r.Former[path]), digest)
+		}
+	}
+	return err
+}
+
+// enter moves a key to the given stage.
+func (r *Record) enter(name Name, stage Stage, now time.Time) {
+	k := r.Keys[name]
+	k.Stage, k.Since[stage] = stage, now.UTC()
+	if stage == Retiring {
+		// Never list the new CA as retired: the user may have reinstated an earlier CA.
+		k.Retired = slices.DeleteFunc(slices.Concat(k.Retired, pki.Digests([]byte(k.Old))), func(d string) bool {
+			return slices.Contains(pki.Digests([]byte(k.New)), d)
+		})
+		k.Old, k.OldChain = "", ""
+		r.Secrets[name] = Secrets{New: r.Secrets[name].New}
+	}
+	r.Keys[name] = k
+}
+
+// Restored returns the record for a cluster whose etcd is restored from a backup with the given files. The cluster
+// keeps its current keys, because an old key may have been stolen. Tokens and encrypted data that depend on the
+// backup's keys are replaced as in a rotation.
+func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error) {
+	contents, err := r.Contents()
+	if err != nil {
+		return Record{}, err
+	}
+	differs := func(name Name) bool {
+		return r.Key(name).Recorded() && !bytes.Equal(contents[name.Path()], backup[name.Path()])
+	}
+	next := r.successor()
+	if differs(ServiceAccounts) && r.Key(ServiceAccounts).Stage == Done {
+		next.enter(ServiceAccounts, Retiring, now)
+	}
+	if differs(Encryption) {
+		s := next.Secrets[Encryption]
+		old, err := pki.MergeEncryption([]byte(s.Old), backup[EncryptionConfig])
+		if err != nil {
+			return Record{}, err
+		}
+		next.Secrets[Encryption] = Secrets{Old: string(old), New: s.New}
+		next.enter(Encryption, Issuing, now) // all API servers start at the same time
+	}
+	err = next.updateDigests()
+	return next, err
+}
+
+// Yields returns the record for a cluster whose encryption configuration has the given digest. If that file was edited
+// manually after the last rotation, the returned record no longer manages it.
+func (r Record) Yields(digest string) (Record, error) {
+	k := r.Key(Encryption)
+	if !k.Recorded() || k.Stage != Done || digest == "" || r.Knows(EncryptionConfig, digest) {
+		return r, nil
+	}
+	next := r.successor()
+	next.Keys[Encryption] = Key{Generation: k.Generation, Stage: Done}
+	delete(next.Secrets, Encryption)
+	err := next.updateDigests()
+	return next, err
+}

@@ -1,0 +1,31 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+func TestCleanUpIsGuarded(t *testing.T) {
+	orphan := resource.ID{Kind: "unit", Name: "b.service"}
+	all := append(steps(), plan.Step{StepID: id("m3", "incomplete"), Incomplete: true})
+	p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1", "m2", "m3"},
+		Found: compared(all, map[string]plan.Observation{
+			"m1": {Removals: []resource.ID{orphan}},
+			"m2": {Removals: []resource.ID{orphan}, Running: []resource.ID{orphan}},
+			"m3": {Removals: []resource.ID{orphan}},
+		})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(p.Steps) != 2 {
+		t.Fatalf("got %d steps; want cleanups on m1 and m2, and none on the host whose steps are incomplete", len(p.Steps))
+	}
+	if s := p.Steps[0]; s.Group != "" || s.Disturbs() {
+		t.Errorf("a removal that stops nothing is disruptive or has the group %q", s.Group)
+	}
+	if s := p.Steps[1]; s.Group != "members" || !s.Disturbs() || len(s.Restores) != 1 {
+		t.Errorf("a removal that stops a unit has the group %q and the probes %v", s.Group, s.Restores)
+	}
+}

@@ -1,0 +1,179 @@
+package run
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// need is a prerequisite of a step (a plan.Condition), together with the run-time state of the steps that it waits for.
+type need struct {
+	plan.Condition
+	of []*node
+}
+
+// verdict states whether a step's prerequisite is met. Higher values are worse.
+type verdict int
+
+const (
+	satisfied verdict = iota
+	// tainted means that enough of the awaited steps are done, but only by counting steps whose own prerequisites
+	// include a failure. Only a step that removes and disrupts nothing may then run.
+	tainted
+	pending
+	unsatisfiable
+)
+
+// tally counts the steps of a condition by outcome.
+type tally struct {
+	clean, tainted, unfinished int
+	// failure is the original failure behind a failed or skipped step. taint is the failure among the prerequisites of
+	// a step that is done nevertheless.
+	failure, taint *becauseError
+}
+
+// tally counts the condition's steps by outcome, as seen by a waiting step on the given host. A step on the same host
+// counts as done as soon as it is healthy again; steps on other hosts count only once they have stayed healthy.
+func (c need) tally(host string) (t tally) {
+	for _, other := range c.of {
+		finished := other.state == done || other.state == running && other.healthy && other.Host == host
+		switch {
+		case finished && other.taint != nil:
+			t.tainted++
+			t.taint = other.taint
+		case finished:
+			t.clean++
+		case other.state == failed, other.state == skipped:
+			t.failure = other.cause()
+		default:
+			t.unfinished++
+		}
+	}
+	return t
+}
+
+// judge decides from the counted step outcomes whether the condition is met. If a failed step, direct or indirect,
+// keeps the condition from being met, judge also returns that failure.
+func (c need) judge(t tally) (verdict, *becauseError) {
+	needed := c.Needed()
+	if c.Mostly {
+		if t.unfinished > 0 {
+			return pending, nil
+		}
+		needed -= (len(c.of) + 9) / 10
+	}
+	switch {
+	case t.clean >= needed:
+		return satisfied, nil
+	case t.clean+t.unfinished >= needed:
+		return pending, nil
+	case t.clean+t.tainted >= needed:
+		return tainted, t.taint
+	case t.clean+t.tainted+t.unfinished >= needed:
+		return pending, nil
+	}
+	return unsatisfiable, t.failure
+}
+
+// cause returns the original failure that made a step fail or be skipped.
+func (n *node) cause() *becauseError {
+	if why, ok := errors.AsType[*becauseError](n.err); ok {
+		return why
+	}
+	return &becauseError{n}
+}
+
+// consider advances step n after its prerequisites may have changed. The argument because is the step that changed, or
+// nil.
+func (e *execution) consider(n, because *node) {
+	switch {
+	case n.state == idle:
+		e.considerNoOp(n, because)
+	case n.state != waiting:
+	case e.lostHosts[n.About]:
+		e.fail(n, &hostLostError{n.About})
+	default:
+		e.considerWork(n, because)
+	}
+}
+
+// considerNoOp completes a step without changes once its prerequisites have finished, which preserves transitive order.
+// If a prerequisite failed, the step passes that failure on to its own dependents.
+func (e *execution) considerNoOp(n, because *node) {
+	var taint *becauseError
+	for _, c := range n.needs {
+		t := c.tally("")
+		v, why := c.judge(t)
+		if v == pending || v == unsatisfiable && t.unfinished > 0 {
+			return
+		}
+		if why != nil {
+			taint = why
+		}
+	}
+	e.completeNoOp(n, taint, because)
+}
+
+func (e *execution) completeNoOp(n *node, taint *becauseError, because *node) {
+	n.state, n.taint = done, taint
+	e.releaseHeldSlots(n, true)
+	for _, other := range n.blocks {
+		e.consider(other, because)
+	}
+}
+
+// considerWork makes a step ready if its conditions hold, and skips it if they never will.
+func (e *execution) considerWork(n, because *node) {
+	var taint *becauseError
+	for _, c := range n.needs {
+		switch v, why := c.judge(c.tally(n.Host)); {
+		case v == pending:
+			return
+		case v == unsatisfiable, v == tainted && !n.harmless():
+			e.skip(n, why)
+			return
+		case v == tainted:
+			taint = why
+		}
+	}
+	n.state, n.taint = ready, taint
+	if because != nil {
+		n.after = because.StepID.String()
+	}
+	e.ready = append(e.ready, n)
+}
+
+// harmless reports whether a step removes nothing, stops nothing that works, and neither drains nor uncordons a node.
+// Such a step may run although an indirect prerequisite failed, so that one broken host does not block repairs on the
+// others.
+func (n *node) harmless() bool {
+	if n.until != nil || n.uncordons || n.Leaves != "" || n.change.Removes() {
+		return false
+	}
+	return !n.disruptive() || n.change.Repairs()
+}
+
+// setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
+// on that host.
+func (e *execution) setHealthy(n *node, now bool) {
+	n.healthy = now && !n.Steady
+	if !n.healthy {
+		e.unready(n)
+	}
+	for _, other := range n.blocks {
+		e.consider(other, n)
+	}
+}
+
+// unready takes back the early start of steps that follow step n on the same host: they were ready while that host was
+// healthy, and now wait again.
+func (e *execution) unready(n *node) {
+	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
+		back := other.Host == n.Host && slices.Contains(n.blocks, other)
+		if back {
+			other.state = waiting
+		}
+		return back
+	})
+}

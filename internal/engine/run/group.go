@@ -1,0 +1,218 @@
+package run
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// group is the run-time state of a disruption group: a set of hosts of which only a few may be disrupted at a time.
+type group struct {
+	plan.Group
+	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step names or reasonUnreachable. A
+	// host without reasons counts as healthy.
+	unhealthy map[string]map[string]bool
+	disrupted map[string]int // by host that was healthy before: number of steps that are disrupting it
+	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
+	failed    map[string]bool
+	succeeded bool    // whether any host in the group has recovered from a disruption
+	trials    *trials // outcomes of steps, shared by all host groups
+}
+
+// trials tracks the outcome of each step, by name, across all groups of hosts. A change that breaks the kubelet on a
+// control plane node would also break it on workers.
+type trials struct {
+	broken  map[string]map[string]*group // by step name: hosts that the step left unhealthy, with their groups
+	running map[string]map[string]int    // by step name and group: number of healthy hosts being disrupted
+	passed  map[string]bool              // by step name: whether any host recovered after the step
+}
+
+func newTrials() *trials {
+	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{},
+		passed: map[string]bool{}}
+}
+
+// recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other
+// hosts too, so a repeated apply must not roll it out further.
+func (t *trials) recordFailure(step, host string, of *group) {
+	if t.broken[step] == nil {
+		t.broken[step] = map[string]*group{}
+	}
+	t.broken[step][host] = of
+}
+
+// canaryInOtherGroup reports whether a step that has not yet succeeded on any host is being tried on a host in another
+// disruption group.
+func (t *trials) canaryInOtherGroup(step, group string) bool {
+	if t.passed[step] {
+		return false
+	}
+	for other := range t.running[step] {
+		if other != group {
+			return true
+		}
+	}
+	return false
+}
+
+// begin records that a step starts to disrupt a healthy host in a disruption group. The end method reverses this.
+func (t *trials) begin(step, group string) {
+	if t.running[step] == nil {
+		t.running[step] = map[string]int{}
+	}
+	t.running[step][group]++
+}
+
+func (t *trials) end(step, group string) {
+	if t.running[step][group]--; t.running[step][group] == 0 {
+		delete(t.running[step], group)
+	}
+}
+
+// reasonUnreachable marks a host that cannot be reached. Its disruption group does not count the host as available,
+// although it may be healthy.
+const reasonUnreachable = ""
+
+// newGroup returns the initial state of a disruption group. The argument failed lists the hosts that failed in earlier
+// runs.
+func newGroup(g plan.Group, failed []string, all *trials) *group {
+	s := &group{
+		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
+		trials: all,
+	}
+	for _, m := range g.Members {
+		s.unhealthy[m] = map[string]bool{}
+	}
+	for _, m := range failed {
+		s.failed[m] = true
+	}
+	return s
+}
+
+// forgetRecovered clears the failure of hosts that failed in an earlier run but are now healthy and have no work left.
+func (g *group) forgetRecovered(atWork func(host string) bool) {
+	maps.DeleteFunc(g.failed, func(host string, _ bool) bool { return g.countsOn(host) && !atWork(host) })
+}
+
+// isHealthy reports whether a host has no known failure, which means that a change could interrupt a working service.
+// An unreachable host counts as healthy here.
+func (g *group) isHealthy(host string) bool {
+	u := g.unhealthy[host]
+	return len(u) == 0 || len(u) == 1 && u[reasonUnreachable]
+}
+
+// countsOn reports whether a host is known to be healthy, so that its group can rely on it while other hosts are
+// disrupted.
+func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 }
+
+// markUnhealthy records that a host in the group is unhealthy. The reason is a step name or reasonUnreachable.
+func (g *group) markUnhealthy(host, why string) {
+	if u, member := g.unhealthy[host]; member {
+		u[why] = true
+	}
+}
+
+// broken returns the sorted names of the failed hosts that count toward the failure limit when a step is to run on the
+// given host. A host in another disruption group counts only if it was healthy before it was disrupted: among thousands
+// of workers, some are always broken for unrelated reasons.
+func (g *group) broken(host, step string) []string {
+	all := maps.Clone(g.failed)
+	for other, of := range g.trials.broken[step] {
+		if of == g || of.failed[other] {
+			all[other] = true
+		}
+	}
+	delete(all, host)
+	return slices.Sorted(maps.Keys(all))
+}
+
+// refusal returns why a step may not disrupt a host now, or "" if it may. The group's minimum number of healthy hosts
+// is checked only if counted is true.
+func (g *group) refusal(host, step string, counted bool) string {
+	broken, tooFew := g.broken(host, step), g.tooFew(host)
+	switch {
+	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
+		return listHosts(broken) + " failed, so no more hosts are disrupted"
+	case counted && tooFew != "":
+		return tooFew
+	case len(g.disrupted) >= g.AtOnce:
+		return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
+	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
+		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
+	case g.trials.canaryInOtherGroup(step, g.Name):
+		return "the canary host must finish this step first"
+	}
+	return ""
+}
+
+// tooFew returns a message if, apart from the given host, fewer than MinHealthy hosts in the group are healthy.
+// Otherwise it returns "".
+func (g *group) tooFew(host string) string {
+	others := 0
+	for m := range g.unhealthy {
+		if others >= g.MinHealthy {
+			break
+		}
+		if m != host && g.countsOn(m) {
+			others++
+		}
+	}
+	if others >= g.MinHealthy {
+		return ""
+	}
+	return fmt.Sprintf("only %d of the other %s are healthy; %d must be healthy to disrupt this host", others, g.Name,
+		g.MinHealthy)
+}
+
+// listHosts joins up to five host names and counts the rest.
+func listHosts(hosts []string) string {
+	const most = 5
+	if more := len(hosts) - most; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), more)
+	}
+	return strings.Join(hosts, ", ")
+}
+
+// holdsSlot reports whether a step is disrupting a host already.
+func (g *group) holdsSlot(host string) bool { return g.disrupted[host] > 0 }
+
+// take counts a host against the group's limit of concurrently disrupted hosts. Several steps on the same host count
+// once.
+func (g *group) take(host, step string) {
+	g.disrupted[host]++
+	g.trials.begin(step, g.Name)
+}
+
+func (g *group) release(host, step string) {
+	if g.disrupted[host]--; g.disrupted[host] == 0 {
+		delete(g.disrupted, host)
+	}
+	g.trials.end(step, g.Name)
+}
+
+// end records the outcome of a step. The argument disrupted is true if the step counted against the group's limit of
+// disrupted hosts.
+func (g *group) end(host, step string, disrupted, success bool) {
+	if disrupted {
+		g.release(host, step)
+	}
+	if success {
+		delete(g.unhealthy[host], step)
+		delete(g.unhealthy[host], reasonUnreachable)
+		delete(g.trials.broken[step], host)
+		if len(g.unhealthy[host]) == 0 {
+			delete(g.failed, host) // the host has recovered from its failure in an earlier run
+		}
+		g.succeeded = g.succeeded || disrupted
+		g.trials.passed[step] = g.trials.passed[step] || disrupted
+		return
+	}
+	g.markUnhealthy(host, step)
+	if disrupted {
+		g.failed[host] = true
+		g.trials.recordFailure(step, host, g)
+	}
+}

@@ -1,0 +1,118 @@
+package run
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+)
+
+// Journal records the events of a run, one JSON object per line, in a file named after the run's ID. Journals are for
+// users to review; no run depends on an earlier run's journal.
+type Journal struct {
+	mu   sync.Mutex
+	file *os.File
+	w    *bufio.Writer
+	err  error
+}
+
+// NewJournal creates the journal file for a run in dir.
+func NewJournal(dir, id string) (*Journal, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("creating the directory for run journals: %w", err)
+	}
+	f, err := os.OpenFile(filepath.Join(dir, id+".jsonl"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("creating the run journal: %w", err)
+	}
+	return &Journal{file: f, w: bufio.NewWriter(f)}, nil
+}
+
+// Record appends an event to the journal. ResourceProgress events are not recorded.
+func (j *Journal) Record(v event.Event) {
+	if v.Kind == event.ResourceProgress {
+		return
+	}
+	b, err := json.Marshal(v)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err == nil {
+		_, err = j.w.Write(append(b, '\n'))
+	}
+	// Flush after almost every event, so that a killed run leaves a usable journal. There are only a few per second.
+	j.err = errors.Join(j.err, err)
+	if j.err == nil && v.Kind != event.ResourceStarted {
+		j.err = j.w.Flush()
+	}
+}
+
+// Close closes the journal. It returns an error if any event could not be written.
+func (j *Journal) Close() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return errors.Join(j.err, j.w.Flush(), j.file.Close())
+}
+
+// Runs returns the IDs of the runs that have a journal in dir, newest first.
+func Runs(dir string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var ids []string
+	for _, e := range entries {
+		if id, ok := strings.CutSuffix(e.Name(), ".jsonl"); ok {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	slices.Reverse(ids)
+	return ids, nil
+}
+
+// ReadRun returns the events in a run's journal. It ignores a truncated last line.
+func ReadRun(dir, id string) ([]event.Event, error) {
+	if id != filepath.Base(id) {
+		return nil, fmt.Errorf("invalid run ID %q", id)
+	}
+	f, err := os.Open(filepath.Join(dir, id+".jsonl"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("run %s not found; \"kubewright runs\" lists the recorded runs", id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return readEvents(f)
+}
+
+func readEvents(r io.Reader) ([]event.Event, error) {
+	var events []event.Event
+	b := bufio.NewReader(r)
+	for {
+		line, err := b.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return events, nil
+		}
+		if err != nil {
+			return events, err
+		}
+		var v event.Event
+		if err := json.Unmarshal(line, &v); err != nil {
+			return events, fmt.Errorf("cannot parse line %d of the run journal: %w", len(events)+1, err)
+		}
+		events = append(events, v)
+	}
+}

@@ -1,0 +1,257 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// outagePatience limits how long a step waits for the other replicas of a service, such as etcd, to become healthy.
+	outagePatience = time.Minute
+	// A replica that was healthy during planning counts as down once it has failed its probe for downAfter. During a
+	// leader election, all etcd members fail their probes for a few seconds.
+	downAfter = 15 * time.Second
+	// probeTimeout limits one health probe of a service replica, including a new connection to its host.
+	probeTimeout = 15 * time.Second
+	probePause   = 500 * time.Millisecond
+)
+
+// ErrUnsafe is the error of a step that did not start because it would stop a replica of a service, such as etcd, and
+// leave too few healthy replicas.
+var ErrUnsafe = errors.New("nothing was changed")
+
+// gate decides whether a step may stop one replica of a service, such as an etcd member. Disruption groups decide from
+// the plan, which may be minutes old when a step starts; the gate decides from probes made immediately before the step.
+type gate struct {
+	mu       sync.Mutex
+	services map[string]*service
+	// turns counts how often a step was allowed to stop a healthy replica. Probe results from before the latest such
+	// stop are out of date.
+	turns int
+}
+
+// service is the state of a replicated service, such as etcd, during a run. Its replicas are identified by name.
+type service struct {
+	// holder names the previously healthy replica that a step is currently disrupting. There is at most one.
+	holder string
+	// steps maps each unfinished step that was allowed to interrupt this service to the name of the replica that the
+	// step stops.
+	steps map[*node]string
+	// stopped holds the service's replicas that were healthy until this run disrupted them.
+	stopped map[string]bool
+}
+
+// survey is the result of probing all replicas of a service just before one of them is stopped.
+type survey struct {
+	// unhealthy holds the reason for each replica that failed its probe.
+	unhealthy map[string]string
+	// downSince is the time at which the replica to be stopped first failed its probe. It is zero if the probe passes.
+	downSince time.Time
+	// expected reports whether the replica to be stopped was already unhealthy during planning.
+	expected bool
+}
+
+// admit waits until every replicated service that a step interrupts has enough other healthy replicas.
+func (e *execution) admit(ctx context.Context, n *node) error {
+	outages := n.change.ExpectedOutages()
+	surveys := make([]survey, len(outages))
+	deadline, said := time.Now().Add(outagePatience), ""
+	for len(outages) > 0 {
+		turns, why, busy := e.gate.inspect(outages)
+		outdated := false
+		if why == "" {
+			for i, o := range outages {
+				surveys[i] = e.survey(n, o, surveys[i])
+			}
+			why, outdated = e.gate.enter(n, turns, outages, surveys)
+		}
+		switch {
+		case outdated:
+			continue
+		case why == "":
+			return nil
+		case busy: // running steps will finish, and may bring the missing replicas back
+			deadline = time.Now().Add(outagePatience)
+		case time.Now().After(deadline):
+			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
+				"apply again", ErrUnsafe, why)
+		}
+		if why != said {
+			said = why
+			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
+		}
+		if !e.pause(ctx, probePause) {
+			return errInterrupted
+		}
+	}
+	return nil
+}
+
+// survey probes all replicas of a service concurrently. A replica that cannot be probed counts as neither healthy nor
+// down.
+func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
+	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
+	defer cancel()
+	s := survey{unhealthy: map[string]string{}}
+	down := false
+	var mu sync.Mutex
+	var probing sync.WaitGroup
+	for _, instance := range append([]plan.Instance{o.Instance}, o.Others...) {
+		probing.Go(func() {
+			if why, answered := e.probe(ctx, instance); why != "" {
+				mu.Lock()
+				defer mu.Unlock()
+				s.unhealthy[instance.Name] = why
+				down = down || answered && instance.Name == o.Instance.Name
+			}
+		})
+	}
+	probing.Wait()
+	if !down {
+		return s
+	}
+	if s.downSince = previous.downSince; s.downSince.IsZero() {
+		s.downSince = time.Now()
+	}
+	s.expected = slices.ContainsFunc(append([]*node{n}, n.affects...), func(step *node) bool {
+		return step.change != nil && step.change.Fails(o.Instance.Probe)
+	})
+	return s
+}
+
+// probe returns why a service replica is unhealthy, or "" if it is healthy. It also reports whether the replica's host
+// answered.
+func (e *execution) probe(ctx context.Context, instance plan.Instance) (why string, answered bool) {
+	if instance.Probe == nil {
+		return "", true
+	}
+	h, err := e.o.Host(ctx, instance.Host)
+	if err != nil {
+		return err.Error(), false
+	}
+	unhealthy, err := h.Check(ctx, []resource.Probe{instance.Probe})
+	if err != nil {
+		_, lost := errors.AsType[*agent.LostError](err)
+		return err.Error(), !lost && ctx.Err() == nil
+	}
+	return unhealthy[instance.Probe.ID().String()], true
+}
+
+// service returns the state of a service. The caller holds the lock.
+func (g *gate) service(name string) *service {
+	if g.services[name] == nil {
+		g.services[name] = &service{steps: map[*node]string{}, stopped: map[string]bool{}}
+	}
+	return g.services[name]
+}
+
+// inspect returns the number of stops of healthy replicas allowed so far and, if another replica of one of the services
+// is being disrupted, the reason to wait. The result busy reports whether any step is working on another replica of
+// these services.
+func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, o := range outages {
+		s := g.service(o.Service)
+		for _, instance := range s.steps {
+			busy = busy || instance != o.Instance.Name
+		}
+		if s.holder != "" && s.holder != o.Instance.Name {
+			why = fmt.Sprintf("%s is restarting on %s", o.Service, s.holder)
+		}
+	}
+	return g.turns, why, busy
+}
+
+// enter allows a step to stop either all of the service replicas that it interrupts, or none. It returns the reason for
+// a refusal, or reports that the probe results are outdated because another step has since been allowed to stop a
+// replica.
+func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if turns != g.turns {
+		return "", true
+	}
+	holds := make([]bool, len(outages))
+	for i, o := range outages {
+		if holds[i], why = g.service(o.Service).decide(o, surveys[i]); why != "" {
+			return why, false
+		}
+	}
+	for i, o := range outages {
+		s := g.service(o.Service)
+		s.steps[n] = o.Instance.Name
+		if holds[i] {
+			s.holder, s.stopped[o.Instance.Name] = o.Instance.Name, true
+			n.disrupts = true
+			g.turns++
+		}
+	}
+	n.admitted = true
+	return "", false
+}
+
+// decide returns why the service cannot afford to lose a replica, or "" if it can. The result named holds is true if
+// the replica to be stopped may be healthy.
+func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
+	down := !found.downSince.IsZero()
+	if down && (found.expected || s.stopped[o.Instance.Name]) {
+		return false, ""
+	}
+	why = s.shortage(o, found.unhealthy)
+	if why != "" && down && time.Since(found.downSince) >= downAfter {
+		return false, ""
+	}
+	return why == "", why
+}
+
+// shortage returns why too few of the service's other replicas are healthy, or "" if enough are.
+func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
+	var missing []string
+	for _, other := range o.Others {
+		switch why := unhealthy[other.Name]; {
+		case s.inProgress(other.Name):
+			missing = append(missing, other.Name+": restarting")
+		case why != "" && s.stopped[other.Name]:
+			return fmt.Sprintf("%s has not recovered on %s since this run restarted it: %s", o.Service, other.Name, why)
+		case why != "":
+			missing = append(missing, other.Name+": "+why)
+		}
+	}
+	if healthy := len(o.Others) - len(missing); healthy < o.Needed {
+		return fmt.Sprintf("stopping it on %s requires %s to be healthy on %d other hosts, but it is healthy on %d (%s)", o.Instance.Name,
+			o.Service, o.Needed, healthy, strings.Join(missing, "; "))
+	}
+	return ""
+}
+
+func (s *service) inProgress(instance string) bool {
+	for _, name := range s.steps {
+		if name == instance {
+			return true
+		}
+	}
+	return false
+}
+
+// leave records that a step has ended and no longer interrupts any replicated service.
+func (g *gate) leave(n *node) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, s := range g.services {
+		delete(s.steps, n)
+		if !s.inProgress(s.holder) {
+			s.holder = ""
+		}
+	}
+}

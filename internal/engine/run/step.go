@@ -1,0 +1,144 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// The pause between retries starts at shortestRetry and doubles up to longestRetry.
+const (
+	shortestRetry = time.Second
+	longestRetry  = 15 * time.Second
+)
+
+// step runs a step, and retries it after a lost connection or a transient error.
+func (e *execution) step(ctx context.Context, n *node) error {
+	defer e.gate.leave(n)
+	start := time.Now()
+	pause, lost := shortestRetry, 0
+	var transient time.Time // time of the first of the current series of transient errors
+	for {
+		err := e.attempt(ctx, n)
+		switch {
+		case err == nil:
+			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
+			return nil
+		case ctx.Err() != nil, errors.Is(err, errInterrupted), errors.Is(err, context.Canceled) &&
+			e.connecting.Err() != nil:
+			return errInterrupted
+		case errors.Is(err, context.Canceled):
+			// The run was not interrupted, so the agent canceled the call after missing heartbeats for too long.
+			err = &agent.LostError{Host: n.Host, Err: errors.New("the agent canceled the operation")}
+		}
+		if _, ok := errors.AsType[*agent.LostError](err); ok {
+			transient = time.Time{}
+			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
+				n.progressed, lost, pause = false, 0, shortestRetry
+			}
+			if lost++; lost == e.o.Attempts {
+				return fmt.Errorf("%w (after %d attempts)", err, lost)
+			}
+			e.updates <- stepUpdate{node: n, lost: true}
+		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
+			if transient.IsZero() {
+				transient, pause = time.Now(), shortestRetry
+			}
+			if time.Since(transient) >= e.o.TransientFor {
+				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
+			}
+		} else {
+			return err
+		}
+		e.event(event.Event{Kind: event.StepRetried, Host: n.Host, Step: n.Name, Message: err.Error()})
+		if !e.pause(ctx, pause) {
+			return errInterrupted
+		}
+		pause = min(2*pause, longestRetry)
+	}
+}
+
+// pause waits for a duration. It returns false if the step or the run is interrupted first.
+func (e *execution) pause(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-e.o.Interrupt:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+func (e *execution) attempt(ctx context.Context, n *node) error {
+	h, err := e.o.Host(e.connecting, n.Host)
+	if err != nil {
+		if e.connecting.Err() != nil {
+			return errInterrupted
+		}
+		return err
+	}
+	if err := e.admit(ctx, n); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	e.hosts[n.Host] = h
+	e.mu.Unlock()
+	select {
+	case <-e.o.Interrupt: // this step started too late to receive the interrupt's Finish call
+		return errInterrupted
+	default:
+	}
+	progress := e.progress(n)
+	var removals []resource.ID
+	changes := false
+	for _, c := range n.change.Changes {
+		changes = true
+		if c.Action == plan.Remove {
+			removals = append(removals, c.Resource)
+		}
+	}
+	switch {
+	case n.Reset:
+		return h.Reset(ctx, progress)
+	case len(removals) > 0:
+		if err := h.Remove(ctx, removals, progress); err != nil {
+			return err
+		}
+	case changes:
+		if err := h.Apply(ctx, n.Step, progress); err != nil {
+			return err
+		}
+	}
+	return e.waitHealthy(ctx, h, n)
+}
+
+// progress returns a callback that turns an agent's progress reports for a step into events.
+func (e *execution) progress(n *node) func(agent.Progress) {
+	begun := map[resource.ID]time.Time{}
+	return func(p agent.Progress) {
+		v := event.Event{Host: n.Host, Step: n.Name, Resource: p.Resource.String(), Message: p.Message}
+		switch p.Phase {
+		case agent.Begin:
+			begun[p.Resource] = time.Now()
+			v.Kind = event.ResourceStarted
+		case agent.At:
+			v.Kind = event.ResourceProgress
+		case agent.End:
+			if !p.Changed {
+				return // the resource was already up to date
+			}
+			v.Kind, v.Elapsed = event.ResourceDone, time.Since(begun[p.Resource])
+			n.progressed = n.progressed || !n.applied[p.Resource] // changing the same resource again is not progress
+			n.applied[p.Resource] = true
+		}
+		e.event(v)
+	}
+}

@@ -1,0 +1,74 @@
+package run_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// A drained node counts as disrupted until it is uncordoned, even if an earlier run drained it. Only one node is
+// therefore disrupted at a time here.
+func TestDisruptedUntilAnotherStep(t *testing.T) {
+	for before, want := range map[string]string{
+		"":      "drain w1, kubelet, node w1, drain w2, kubelet, node w2, drain w3, kubelet, node w3",
+		"w3":    "kubelet, node w3, drain w1, kubelet, node w1, drain w2, kubelet, node w2",
+		"w2 w3": "kubelet, node w2, kubelet, node w3, drain w1, kubelet, node w1",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &lab{groups: []plan.Group{{Name: "workers", Members: []string{"w1", "w2", "w3"}, AtOnce: 1,
+				StopAfter: 1}}}
+			for _, w := range []string{"w1", "w2", "w3"} {
+				drain := plan.Step{StepID: id("cp", "drain "+w), Group: "workers", About: w, Until: id("cp", "node "+w)}
+				if strings.Contains(before, w) {
+					l.steps = append(l.steps, drain)
+				} else {
+					l.step(drain, disrupts)
+				}
+				l.step(plan.Step{StepID: id(w, "kubelet"), Group: "workers", Requires: after(drain.StepID)}, disrupts)
+				l.step(plan.Step{StepID: drain.Until, About: w, Requires: after(id(w, "kubelet"))}, adds)
+			}
+			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
+				t.Fatal(err, r)
+			}
+			var begun []string
+			for _, line := range l.log {
+				if words := strings.SplitN(line, " ", 4); words[1] == "begin" {
+					begun = append(begun, words[3])
+				}
+			}
+			if got := strings.Join(slices.Compact(begun), ", "); got != want {
+				t.Errorf("already drained %q: step order = %s; want %s", before, got, want)
+			}
+		})
+	}
+}
+
+// A node that a user drained must not use up the limit of disrupted hosts while the steps that it waits for still have
+// to disrupt other hosts.
+func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}
+		l.step(plan.Step{StepID: id("cp2", "etcd"), Group: "planes"}, disrupts)
+		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"), Group: "planes",
+			Requires: after(id("cp2", "etcd")), Until: id("cp1", "node")})
+		l.step(plan.Step{StepID: id("cp1", "node"), Requires: after(id("cp1", "drain cp1"), id("cp2", "etcd"))}, adds)
+		if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 {
+			t.Error(err, r)
+		}
+	})
+}
+
+func TestEachGroupHasToAdmitAStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{groups: []plan.Group{{Name: "hosts", Members: []string{"e1", "e2"}, AtOnce: 1},
+			{Name: "members", Members: []string{"e1", "e2"}, AtOnce: 1, MinHealthy: 2}}}
+		l.step(plan.Step{StepID: id("e1", "kubelet"), Group: "hosts", OtherGroups: []string{"members"}}, disrupts)
+		r, err := l.run(t, t.Context())
+		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "1 of the other members") {
+			t.Error(err, r)
+		}
+	})
+}

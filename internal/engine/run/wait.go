@@ -1,0 +1,74 @@
+package run
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// Wait describes a host that has work left but no running step.
+type Wait struct {
+	// Step is the host's first remaining step.
+	Step plan.StepID
+	// For names the prerequisite that the step waits for, or is the constant Slot if only a concurrency limit or an
+	// interrupt holds it back.
+	For string
+	// Of lists the unfinished steps that the waiting step depends on.
+	Of []plan.StepID
+	// Why explains why the step may not start although its prerequisites are met, or that the run was interrupted.
+	Why string
+}
+
+// Slot is the value of Wait.For for a step whose prerequisites are met, but which may not start yet.
+const Slot = "a slot"
+
+// waitsEvery is the minimum interval between calls of Options.Waits.
+const waitsEvery = 250 * time.Millisecond
+
+// waits returns a Wait for each waiting host, in plan order. The argument active is the number of running steps.
+func (e *execution) waits(active int) []Wait {
+	listed := map[string]bool{}
+	for _, n := range e.order {
+		if n.state == running {
+			listed[n.Host] = true
+		}
+	}
+	var list []Wait
+	for _, n := range e.order {
+		if listed[n.Host] || n.state != waiting && n.state != ready {
+			continue
+		}
+		listed[n.Host] = true
+		w := Wait{Step: n.StepID, For: Slot}
+		switch {
+		case e.stopping:
+			w.Why = "the run was interrupted"
+		case n.state == waiting:
+			w.For, w.Of = e.pendingCondition(n)
+		case e.refusal(n) != "":
+			w.Why = e.refusal(n)
+		default:
+			w.Why = fmt.Sprintf("the limit of %d parallel steps is reached", active)
+		}
+		list = append(list, w)
+	}
+	return list
+}
+
+// pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
+func (e *execution) pendingCondition(n *node) (name string, of []plan.StepID) {
+	for _, c := range n.needs {
+		if v, _ := c.judge(c.tally(n.Host)); v != pending {
+			continue
+		}
+		for _, other := range c.of {
+			switch other.state {
+			case idle, waiting, ready, running:
+				of = append(of, other.StepID)
+			}
+		}
+		return c.Name, of
+	}
+	return "", nil
+}

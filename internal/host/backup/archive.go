@@ -1,0 +1,350 @@
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/kubewright/kubewright/internal/client/etcd"
+)
+
+// A backup file is a tar archive, compressed with zstd and encrypted with age. It contains the metadata, then control
+// plane files under their paths, and finally the etcd snapshot.
+//
+// A signed backup has two signatures, both in places that earlier releases skip. The entry before the snapshot signs
+// all preceding entries, so that a forgery is rejected before anything is written. The bytes after the end of the tar
+// archive sign those entries together with the snapshot.
+const (
+	signatureEntry = "signature"
+	infoEntry      = "backup.json"
+	filesEntry     = "files"
+	stateEntry     = "etcd.snapshot"
+)
+
+// File is a file that is identical on all control plane nodes.
+type File struct {
+	Path    string
+	Mode    fs.FileMode
+	Content []byte
+}
+
+// Limits on what is read into memory: bytes per file, number of files and total bytes. The files are only keys and
+// configuration.
+const (
+	maxFile  = 16 << 20
+	maxFiles = 1000
+	maxTotal = 64 << 20
+)
+
+// window is the zstd window size in bytes. It is small because hosts have little spare memory.
+const window = 1 << 20
+
+// Write writes an unsigned backup, encrypted to recipients. info.State must be the size of the snapshot in state.
+func Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
+	return writeArchive(w, recipients, nil, info, files, state)
+}
+
+// Write writes a backup that is signed with k and encrypted to recipients. info.State must be the size of the snapshot
+// in state.
+func (k SigningKey) Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
+	info.Signer = k.Signer()
+	return writeArchive(w, recipients, &k, info, files, state)
+}
+
+// writeArchive writes a backup, and signs it unless key is nil.
+func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info Info, files []File,
+	state io.Reader) error {
+	encrypted, err := age.Encrypt(w, recipients...)
+	if err != nil {
+		return fmt.Errorf("encrypting the backup: %w", err)
+	}
+	compressed, err := zstd.NewWriter(encrypted, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window),
+		zstd.WithLowerEncoderMem(true))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = compressed.Close() }() // closing twice is harmless
+	archive := tar.NewWriter(compressed)
+	about, err := json.Marshal(info)
+	if err != nil {
+		return err
+	}
+	add := func(name string, mode fs.FileMode, content []byte) error {
+		return errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)),
+			ModTime: info.Time}), second(archive.Write(content)))
+	}
+	signed := sha256.New()
+	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: about}}, files...) {
+		name := f.Path
+		if path.IsAbs(name) {
+			name = filesEntry + name
+		}
+		hashEntry(signed, name, int64(f.Mode), f.Content)
+		if err := add(name, f.Mode, f.Content); err != nil {
+			return err
+		}
+	}
+	if key != nil {
+		if err := add(signatureEntry, 0o600, key.sign(forFiles, signed.Sum(nil))); err != nil {
+			return err
+		}
+	}
+	if err := archive.WriteHeader(&tar.Header{Name: stateEntry, Mode: 0o600, Size: info.State,
+		ModTime: info.Time}); err != nil {
+		return err
+	}
+	var check etcd.SnapshotCheck
+	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&check, signed))); err != nil {
+		return err
+	}
+	if err := check.Err(); err != nil {
+		return err
+	}
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	if key != nil {
+		if _, err := compressed.Write(key.sign(forSnapshot, signed.Sum(nil))); err != nil {
+			return err
+		}
+	}
+	return errors.Join(compressed.Close(), encrypted.Close())
+}
+
+// hashEntry adds an entry of the archive to the hash that is signed.
+func hashEntry(h hash.Hash, name string, mode int64, content []byte) {
+	// writing to a hash never fails
+	_, _ = fmt.Fprintf(h, "%d:%s %d %d:%s", len(name), name, mode, len(content), content)
+}
+
+func second(_ int, err error) error { return err }
+
+// Archive is a backup that is open for reading.
+type Archive struct {
+	Info
+	// Files holds the control plane files, by path.
+	Files map[string]File
+
+	tar        *tar.Reader
+	compressed *zstd.Decoder
+	encrypted  io.Reader
+	signed     hash.Hash // hash of everything read so far, except the signature
+	signature  []byte    // signature of the entries before the snapshot
+}
+
+// errSignature reports that the content of an archive does not match its own signature.
+var errSignature = errors.New("backup rejected: its signature does not match its content")
+
+// KeyError reports that a backup cannot be decrypted with the given keys.
+type KeyError struct{}
+
+func (KeyError) Error() string { return "none of the given keys can decrypt the backup" }
+
+// Open decrypts a backup with one of the identities and reads everything up to the snapshot, which Archive.WriteState
+// reads. Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
+func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
+	a := &Archive{Files: map[string]File{}, signed: sha256.New()}
+	var err error
+	a.encrypted, err = age.Decrypt(r, identities...)
+	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+		return nil, KeyError{}
+	}
+	if err != nil {
+		return nil, damaged(err)
+	}
+	if a.compressed, err = zstd.NewReader(a.encrypted, zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderMaxWindow(8<<20)); err != nil {
+		return nil, damaged(err)
+	}
+	a.tar = tar.NewReader(a.compressed)
+	if err := a.readFiles(); err != nil {
+		a.Close()
+		return nil, damaged(err)
+	}
+	if (a.Signer != "" || a.signature != nil) && !a.Signer.verifies(forFiles, a.signed.Sum(nil), a.signature) {
+		a.Close()
+		return nil, errSignature
+	}
+	return a, nil
+}
+
+// Close releases the memory used for decompression.
+func (a *Archive) Close() { a.compressed.Close() }
+
+func damaged(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the backup is truncated")
+	}
+	return fmt.Errorf("the file is corrupt, truncated or not a backup: %w", err)
+}
+
+// readFiles reads the archive entries that precede the etcd snapshot.
+func (a *Archive) readFiles() error {
+	total := 0
+	for range maxFiles {
+		h, err := a.tar.Next()
+		if err != nil {
+			return err
+		}
+		if h.Name == stateEntry {
+			if a.Format == 0 {
+				return errors.New("it has no backup metadata")
+			}
+			if !validName(a.Name) {
+				return fmt.Errorf("%.80q is not a valid backup name", a.Name)
+			}
+			a.State = h.Size
+			return nil
+		}
+		content, err := io.ReadAll(io.LimitReader(a.tar, maxFile+1))
+		if err != nil {
+			return err
+		}
+		if len(content) > maxFile {
+			return fmt.Errorf("%s exceeds the size limit for a file in a backup", h.Name)
+		}
+		if total += len(h.Name) + len(content); total > maxTotal {
+			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
+		}
+		if h.Name == signatureEntry {
+			a.signature = content
+			continue
+		}
+		hashEntry(a.signed, h.Name, h.Mode, content)
+		if at, is := strings.CutPrefix(h.Name, filesEntry); is && path.IsAbs(at) && path.Clean(at) == at {
+			a.Files[at] = File{Path: at, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
+			continue
+		}
+		if h.Name != infoEntry {
+			continue // unknown entry, added by a later release
+		}
+		if err := json.Unmarshal(content, &a.Info); err != nil {
+			return err
+		}
+		if a.Format > Format {
+			return fmt.Errorf("it has format version %d, but this release supports only up to %d: use a newer kubewright", a.Format,
+				Format)
+		}
+	}
+	return errors.New("it has too many files")
+}
+
+// WriteState writes etcd's snapshot, and fails if it is incomplete or does not match the signature. The output must
+// not be used before WriteState has succeeded. It can be called once.
+func (a *Archive) WriteState(w io.Writer) error {
+	var check etcd.SnapshotCheck
+	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), markingReader{a.tar}); err != nil {
+		if r, is := errors.AsType[readError](err); is {
+			return damaged(r.error)
+		}
+		return err
+	}
+	if err := check.Err(); err != nil {
+		return err
+	}
+	if _, err := a.tar.Next(); !errors.Is(err, io.EOF) {
+		return damaged(errors.Join(err, errors.New("unexpected data after the etcd snapshot")))
+	}
+	if a.Signer != "" {
+		signature := make([]byte, ed25519.SignatureSize)
+		if _, err := io.ReadFull(a.compressed, signature); err != nil {
+			return damaged(err)
+		}
+		if !a.Signer.verifies(forSnapshot, a.signed.Sum(nil), signature) {
+			return errSignature
+		}
+	}
+	// Read to the end of both streams, because truncation is only detected there.
+	for _, r := range []io.Reader{a.compressed, a.encrypted} {
+		if _, err := io.Copy(io.Discard, r); err != nil {
+			return damaged(err)
+		}
+	}
+	return nil
+}
+
+// markingReader wraps read failures in readError, to distinguish them from write failures during a copy.
+type markingReader struct{ io.Reader }
+
+type readError struct{ error }
+
+func (r markingReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = readError{err}
+	}
+	return n, err
+}
+
+// FileKey returns the age file key, which decrypts only this one backup. It can be sent to a host that must not receive
+// the key for all backups.
+func FileKey(r io.Reader, identities ...age.Identity) ([]byte, error) {
+	header, err := age.ExtractHeader(r)
+	if err != nil {
+		return nil, damaged(err)
+	}
+	key, err := age.DecryptHeader(header, identities...)
+	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+		return nil, KeyError{}
+	}
+	return key, err
+}
+
+// FileDigest returns the digest of a file, in the form "sha256:…".
+func FileDigest(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = f.Close() }()
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
+		return "", err
+	}
+	return "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
+}
+
+// Identities parses private backup keys in the format that age-keygen writes.
+func Identities(content []byte) ([]age.Identity, error) {
+	list, err := age.ParseIdentities(bytes.NewReader(content))
+	if err != nil {
+		return nil, errors.New("no valid age private key (AGE-SECRET-KEY-1…) found") // err may quote a key
+	}
+	return list, nil
+}
+
+// parseRecipients parses the age public keys that a backup is encrypted to.
+func parseRecipients(keys []string) ([]age.Recipient, error) {
+	var list []age.Recipient
+	for _, k := range keys {
+		r, err := age.ParseX25519Recipient(k)
+		if err != nil {
+			return nil, fmt.Errorf("recipient %q: %w", k, err)
+		}
+		list = append(list, r)
+	}
+	return list, nil
+}
+
+// Recipient returns the public key for an age private key.
+func Recipient(key []byte) (string, error) {
+	k, err := age.ParseX25519Identity(strings.TrimSpace(string(key)))
+	if err != nil {
+		return "", errors.New("not a valid age private key") // err may quote the key
+	}
+	return k.Recipient().String(), nil
+}

@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/kubewright/kubewright/internal/client/etcd"
+)
+
+// Difference describes how a restore would change the objects in the running cluster.
+type Difference struct {
+	// Lost holds the objects created since the backup, which a restore removes. Back holds the objects deleted since
+	// the backup, which a restore brings back.
+	Lost Objects `json:"lost"`
+	Back Objects `json:"back"`
+	// Changed is the number of other objects that were modified since the backup.
+	Changed int `json:"changed"`
+}
+
+// Objects summarizes a set of Kubernetes objects.
+type Objects struct {
+	Count int `json:"count"`
+	// Named lists the objects of the most important kinds, such as "PersistentVolumeClaim shop/data".
+	Named []string `json:"named,omitempty"`
+}
+
+// importantKinds lists the kinds whose objects are shown by name, most important first, with their etcd key prefixes
+// below /registry.
+var importantKinds = []struct{ key, kind string }{
+	{"persistentvolumes", "PersistentVolume"}, {"persistentvolumeclaims", "PersistentVolumeClaim"},
+	{"namespaces", "Namespace"},
+	{"statefulsets", "StatefulSet"}, {"deployments", "Deployment"}, {"daemonsets", "DaemonSet"},
+	{"cronjobs", "CronJob"},
+	{"apiextensions.k8s.io/customresourcedefinitions", "CustomResourceDefinition"},
+}
+
+// transientKinds lists the kinds that the cluster creates and deletes on its own. A comparison ignores them.
+var transientKinds = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices",
+	"services/endpoints", "ranges", "pods", "replicasets", "controllerrevisions", "certificatesigningrequests"}
+
+// registry is the prefix of all etcd keys that the API server writes.
+const registry = "/registry/"
+
+// Compare reports how restoring the backup in file would change the cluster. key is the backup's FileKey. Compare
+// starts a temporary etcd from the backup on the loopback interface and compares its keys with those of a live member.
+func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference, error) {
+	config, err := h.Etcd.credentials()
+	if err != nil {
+		return Difference{}, err
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return Difference{}, err
+	}
+	defer func() { _ = f.Close() }()
+	a, err := Open(f, age.NewInjectedFileKeyIdentity(key))
+	if err != nil {
+		return Difference{}, err
+	}
+	defer a.Close()
+	past, err := startPastEtcd(ctx, a, h.Directory, func(string, ...any) {})
+	if err != nil {
+		return Difference{}, err
+	}
+	defer past.Close()
+	members, _ := h.Etcd.members(ctx, config)
+	if len(members) == 0 {
+		return Difference{}, errors.New("no etcd member is reachable")
+	}
+	return compareKeys(etcd.Keys(ctx, past.etcd, past.etcdURL, registry), etcd.Keys(ctx, config, members[0].URL,
+		registry), a.Revision)
+}
+
+// compareKeys merges the two sorted key streams, so that neither has to fit in memory.
+func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Difference, error) {
+	var d Difference
+	nextThen, stopThen := iter.Pull2(then)
+	defer stopThen()
+	nextNow, stopNow := iter.Pull2(now)
+	defer stopNow()
+	was, err, moreThen := nextThen()
+	is, failed, moreNow := nextNow()
+	for moreThen || moreNow {
+		if err := errors.Join(err, failed); err != nil {
+			return d, err
+		}
+		switch order := strings.Compare(was.Name, is.Name); {
+		case !moreNow || moreThen && order < 0:
+			d.Back.add(was.Name)
+			was, err, moreThen = nextThen()
+		case !moreThen || order > 0:
+			d.Lost.add(is.Name)
+			is, failed, moreNow = nextNow()
+		default:
+			if is.Revision > revision && !isTransient(is.Name) {
+				d.Changed++
+			}
+			was, err, moreThen = nextThen()
+			is, failed, moreNow = nextNow()
+		}
+	}
+	d.Lost.sort()
+	d.Back.sort()
+	return d, nil
+}
+
+func isTransient(key string) bool {
+	rest := strings.TrimPrefix(key, registry)
+	return slices.ContainsFunc(transientKinds, func(kind string) bool { return strings.HasPrefix(rest, kind+"/") })
+}
+
+// maxNamed limits the length of Objects.Named.
+const maxNamed = 1000
+
+func (o *Objects) add(key string) {
+	if isTransient(key) {
+		return
+	}
+	o.Count++
+	rest := strings.TrimPrefix(key, registry)
+	for _, m := range importantKinds {
+		if name, is := strings.CutPrefix(rest, m.key+"/"); is && len(o.Named) < maxNamed {
+			o.Named = append(o.Named, m.kind+" "+name)
+		}
+	}
+}
+
+// sort orders Named by the importance of each kind.
+func (o *Objects) sort() {
+	rank := func(name string) int {
+		kind, _, _ := strings.Cut(name, " ")
+		return slices.IndexFunc(importantKinds, func(m struct{ key, kind string }) bool { return m.kind == kind })
+	}
+	slices.SortStableFunc(o.Named, func(a, b string) int { return rank(a) - rank(b) })
+}

@@ -1,0 +1,91 @@
+package renewal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+)
+
+const (
+	// workTimeout limits how long renewal holds the host lock, and thus how long an apply may have to wait for it.
+	workTimeout = 2 * time.Minute
+	// healthTimeout is how long restarted components may take to become healthy.
+	healthTimeout = 3 * time.Minute
+)
+
+// Run renews the certificates that are due on this host. It takes no lock if none are. It does not hold the host lock
+// while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
+func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
+	w, err := findWork(ctx, env)
+	if err != nil || w.none() {
+		return err
+	}
+	if w.Lock != nil {
+		held, err := w.Lock.hold(ctx, env, w.Host, func(ctx context.Context) error {
+			env.ReportProgress("acquired the renewal lock in etcd")
+			restarted, err := renewUnlessBusy(ctx, env, machine, w.Host)
+			if restarted {
+				err = errors.Join(err, awaitHealth(ctx, env, w.Probes))
+			}
+			return err
+		})
+		if held || !w.urgent {
+			return err
+		}
+		env.ReportProgress(fmt.Sprintf("%v; continuing without the lock, because renewal is urgent", err))
+	}
+	_, err = renewUnlessBusy(ctx, env, machine, w.Host)
+	return err
+}
+
+// renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
+// next run.
+func renewUnlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (
+	restarted bool, err error,
+) {
+	release, busy, err := machine.TryLock(agent.Holder{Run: "renewal", Who: "a timer", From: host,
+		Since: env.Kernel.Now(), Doing: "renew certificates"})
+	if err != nil {
+		return false, err
+	}
+	if busy != nil {
+		env.ReportProgress("renewal postponed: the host is locked by " + busy.String())
+		return false, nil
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, workTimeout)
+	defer cancel()
+	w, err := findWork(ctx, env) // check again: an apply may have run in the meantime
+	if err != nil {
+		return false, err
+	}
+	return w.do(ctx, env)
+}
+
+func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Encoded) error {
+	probes, err := decodeAll(encoded, kinds.DecodeProbe)
+	if err != nil {
+		return err
+	}
+	why, err := resource.Poll(ctx, env, time.Second, healthTimeout, func(ctx context.Context) (string, error) {
+		for _, p := range probes {
+			if why, err := p.Check(ctx, env); why != "" || err != nil {
+				return why, err
+			}
+		}
+		return "", nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case why != "":
+		return fmt.Errorf("the control plane is still unhealthy %s after certificate renewal: %s", healthTimeout, why)
+	}
+	env.ReportProgress("the control plane is healthy")
+	return nil
+}
