@@ -18,8 +18,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
@@ -41,7 +41,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	if err := os.WriteFile(clusterFile, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, env := &memoryCluster{}, fake.New("c1", nil).Env(nil)
+	c, env := &memoryCluster{}, hosttest.New("c1", nil).Env(nil)
 	const bootID = "/proc/sys/kernel/random/boot_id"
 	if err := env.Files.Write(bootID, resource.Attributes{}, strings.NewReader("boot 1\n")); err != nil {
 		t.Fatal(err)

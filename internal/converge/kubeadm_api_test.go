@@ -8,15 +8,15 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // served is an in-memory API server, and the objects created in it.
 type served struct {
-	api  *kubefake.API
+	api  *kubetest.API
 	env  *resource.Env
 	refs []kube.Ref
 }
@@ -24,7 +24,7 @@ type served struct {
 // newServed returns an API that has the Node of cp1, as in kubeadm's dry run.
 func newServed(t *testing.T) *served {
 	t.Helper()
-	s := &served{api: kubefake.New(), env: fake.New("cp1", nil).Env(nil)}
+	s := &served{api: kubetest.New(), env: hosttest.New("cp1", nil).Env(nil)}
 	t.Cleanup(s.api.Close)
 	s.env.Kube = &kube.Pool{}
 	t.Cleanup(s.env.Kube.Close)

@@ -25,8 +25,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path
@@ -190,7 +190,7 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 	t.Helper()
 	const host = "cp1"
 	steps, keys := newCluster(t, of)
-	machine := fake.New(host, nil).Env(nil)
+	machine := hosttest.New(host, nil).Env(nil)
 	machine.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
 		return keys.Sign(ctx, host, of, request)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -26,15 +26,15 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // singleHost is a cluster of one control plane, c1, with an in-memory machine and API. The API has Nodes for c1 and for
 // w1, which is not in the cluster file.
 type singleHost struct {
-	api     *kubefake.API
-	machine *fake.Machine
+	api     *kubetest.API
+	machine *hosttest.Machine
 	*converge.Session
 	authority string
 	onEvent   func(event.Event) // optional callback for each event
@@ -59,7 +59,7 @@ func (c *singleHost) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 
 func newSingleHost(t *testing.T) *singleHost {
 	t.Helper()
-	c := &singleHost{api: kubefake.New(), machine: fake.New("c1", nil)}
+	c := &singleHost{api: kubetest.New(), machine: hosttest.New("c1", nil)}
 	t.Cleanup(c.api.Close)
 	ca, err := pki.NewCA("kubernetes", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {

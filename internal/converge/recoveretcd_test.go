@@ -22,7 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 const etcdManifest = "/etc/kubernetes/manifests/etcd.yaml"
@@ -30,7 +30,7 @@ const etcdManifest = "/etc/kubernetes/manifests/etcd.yaml"
 // lostQuorum simulates three control planes without a quorum, of which c3 is unreachable. The etcd members exist only
 // as facts.
 type lostQuorum struct {
-	machines map[string]*fake.Machine
+	machines map[string]*hosttest.Machine
 	etcd     map[string]facts.Etcd
 	serving  sync.WaitGroup
 }
@@ -41,10 +41,10 @@ func (anyLock) TryLock(agent.Holder) (func(), *agent.Holder, error) { return fun
 
 func newLostQuorum(t *testing.T) *lostQuorum {
 	t.Helper()
-	l := &lostQuorum{machines: map[string]*fake.Machine{}, etcd: map[string]facts.Etcd{}}
+	l := &lostQuorum{machines: map[string]*hosttest.Machine{}, etcd: map[string]facts.Etcd{}}
 	for _, name := range []string{"c1", "c2"} {
-		m := fake.New(name, nil)
-		m.SetRuntime(new(fake.Runtime))
+		m := hosttest.New(name, nil)
+		m.SetRuntime(new(hosttest.Runtime))
 		for path, content := range map[string]string{etcdManifest: "begun with\n",
 			"/var/lib/etcd/member/wal/0.wal": "data of " + name, bootFile: "boot 1\n"} {
 			if err := m.Env(nil).Files.Write(path, resource.Attributes{Mode: 0o600},

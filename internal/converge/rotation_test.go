@@ -24,7 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -42,7 +42,7 @@ func newKeyCluster(t *testing.T, more string) *keyCluster {
 	k := &keyCluster{T: t, envs: map[string]*resource.Env{}}
 	k.wants(more)
 	for _, h := range k.cluster.Hosts {
-		k.envs[h.Name] = fake.New(h.Name, &fake.Contents{}).Env(nil)
+		k.envs[h.Name] = hosttest.New(h.Name, &hosttest.Contents{}).Env(nil)
 	}
 	k.settle(nil)
 	k.formed = true

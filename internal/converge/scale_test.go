@@ -34,8 +34,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -286,7 +286,7 @@ type manyHosts struct {
 }
 
 type manyHost struct {
-	machine *fake.Machine
+	machine *hosttest.Machine
 	facts   facts.Host
 }
 
@@ -311,10 +311,10 @@ hosts:
 	m := &manyHosts{cluster: &cluster.Cluster{Cluster: spec}, machines: map[string]*manyHost{},
 		blobs: map[string][]byte{}}
 	m.addPrograms(t)
-	contents := new(fake.Contents)
+	contents := new(hosttest.Contents)
 	for _, h := range spec.Hosts {
 		m.machines[h.Name] = &manyHost{
-			machine: fake.New(h.Name, contents),
+			machine: hosttest.New(h.Name, contents),
 			facts: facts.Host{
 				BootID: h.Name, Hostname: h.Name, OS: facts.OS{ID: "debian", Version: "12",
 					Name: "Debian GNU/Linux 12 (bookworm)"}, Kernel: "6.1.0-18-amd64", Arch: "amd64",
@@ -332,7 +332,7 @@ hosts:
 	for _, h := range m.machines {
 		must(t, h.machine.Env(nil).Files.Write(bootFile, resource.Attributes{}, strings.NewReader("boot 1\n")))
 		h.machine.DeclareUnit("systemd-journald.service", true, true)
-		h.machine.SetRuntime(&fake.Runtime{})
+		h.machine.SetRuntime(&hosttest.Runtime{})
 	}
 	for _, s := range steps {
 		for _, r := range s.Resources {

@@ -16,15 +16,15 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // simHost is a simulated machine. Its state outlives its agents and their connections.
 type simHost struct {
 	fleet   *simFleet
 	name    string
-	machine *fake.Machine
+	machine *hosttest.Machine
 
 	mu          sync.Mutex
 	up          bool
@@ -57,7 +57,7 @@ const (
 )
 
 func newSimHost(f *simFleet, name string) *simHost {
-	h := &simHost{fleet: f, name: name, machine: fake.New(name, f.contents), up: true, agents: map[*simAgent]bool{}}
+	h := &simHost{fleet: f, name: name, machine: hosttest.New(name, f.contents), up: true, agents: map[*simAgent]bool{}}
 	h.machine.DeclareSysctl("net.ipv4.ip_forward", "0", "")
 	h.machine.DeclareSysctl("net.bridge.bridge-nf-call-iptables", "0", "br_netfilter")
 	h.machine.DeclareModule("br_netfilter", resource.ModuleAvailable)

@@ -24,8 +24,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -74,7 +74,7 @@ type simFleet struct {
 	spec     *v1alpha1.Cluster
 	hosts    map[string]*simHost
 	names    []string
-	contents *fake.Contents
+	contents *hosttest.Contents
 	slow     files.File     // a file that takes long to write
 	running  sync.WaitGroup // running agents
 	// manifests holds the static Pods of the control planes. It is empty unless a test sets it.
@@ -89,7 +89,7 @@ type simFleet struct {
 
 func newSimFleet(t *testing.T, seed uint64, slow files.File) *simFleet {
 	f := &simFleet{t: t, seed: seed, random: chance(seed, "fleet"), hosts: map[string]*simHost{},
-		contents: new(fake.Contents), slow: slow, faulty: true, started: time.Now()}
+		contents: new(hosttest.Contents), slow: slow, faulty: true, started: time.Now()}
 	n := 3 + f.random.IntN(7)
 	controlPlanes := 1
 	if f.random.IntN(4) > 0 {

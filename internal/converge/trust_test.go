@@ -23,7 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // inventoryEntry returns the entry of a host whose machine ID is "machine of NAME".
@@ -57,7 +57,7 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 			if w.Cluster.Host(h.Name) == nil {
 				contacted = append(contacted, h.Name)
 			}
-			env := fake.New(h.Name, nil).Env(nil)
+			env := hosttest.New(h.Name, nil).Env(nil)
 			err := env.Files.Write("/proc/sys/kernel/random/boot_id", resource.Attributes{}, strings.NewReader("x\n"))
 			here, there := net.Pipe()
 			go func() {

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestRecord(t *testing.T) {
 	type pair struct{ A, B int }
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	record := resource.Record[pair]{Path: resource.Dir + "/a.json", IfRemoved: "all stays"}
 	if got, err := record.Read(env); err != nil || got != (pair{}) {
 		t.Errorf("an absent record is %v, %v", got, err)

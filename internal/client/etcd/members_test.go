@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
-	"github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 )
 
 const fourth = "https://10.0.0.14:2380"
 
-func three(t *testing.T) (*fake.Cluster, *tls.Config) {
+func three(t *testing.T) (*etcdtest.Cluster, *tls.Config) {
 	t.Helper()
-	c := fake.New("cp1", "cp2", "cp3")
+	c := etcdtest.New("cp1", "cp2", "cp3")
 	t.Cleanup(c.Close)
 	return c, c.Client()
 }

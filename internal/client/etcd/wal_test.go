@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
-	"github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 )
 
 const firstSegment = "0000000000000000-0000000000000000.wal"
@@ -49,7 +49,7 @@ func TestReadLastIndex(t *testing.T) {
 		{"overwritten entries", firstSegment, []uint64{1, 2, 3, 2}, 2},
 		{"a later segment without entries", "0000000000000003-0000000000000100.wal", nil, 255},
 	} {
-		got, err := etcd.ReadLastIndex(c.file, strings.NewReader(fake.Segment("a", "c", c.entries...)))
+		got, err := etcd.ReadLastIndex(c.file, strings.NewReader(etcdtest.Segment("a", "c", c.entries...)))
 		if got != c.want || err != nil {
 			t.Errorf("%s: got %d, %v; want %d", c.name, got, err, c.want)
 		}

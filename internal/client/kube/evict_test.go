@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 )
 
 func pod(name, uid string) *unstructured.Unstructured {
@@ -77,8 +77,8 @@ func TestEvict(t *testing.T) {
 	}
 	a := start(t)
 	a.Put(aPod)
-	a.SetFailure(func(*http.Request) *fake.Failure {
-		return &fake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
 	})
 	if err := open(t, a).Evict(t.Context(), pod("p", "u1")); err == nil || kube.BudgetCause(err) != "" {
 		t.Errorf("forbidden eviction: %v", err)
@@ -89,8 +89,8 @@ func TestEvict(t *testing.T) {
 func TestEvictDoesNotWait(t *testing.T) {
 	a := start(t)
 	a.Put(aPod)
-	a.SetFailure(func(*http.Request) *fake.Failure {
-		return &fake.Failure{Code: 429, Reason: metav1.StatusReasonTooManyRequests, Message: "later",
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 429, Reason: metav1.StatusReasonTooManyRequests, Message: "later",
 			Details: &metav1.StatusDetails{RetryAfterSeconds: 1}}
 	})
 	if err := open(t, a).Evict(t.Context(), pod("p", "u1")); err == nil || !strings.Contains(err.Error(), "later") {

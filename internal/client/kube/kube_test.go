@@ -14,17 +14,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 )
 
-func start(t *testing.T) *fake.API {
+func start(t *testing.T) *kubetest.API {
 	t.Helper()
-	a := fake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
 	return a
 }
 
-func open(t *testing.T, a *fake.API) *kube.Client {
+func open(t *testing.T, a *kubetest.API) *kube.Client {
 	t.Helper()
 	c, err := kube.Open(t.Context(), a.Kubeconfig, []string{a.Address})
 	if err != nil {
@@ -189,21 +189,21 @@ func TestWhatMayPass(t *testing.T) {
 	a := start(t)
 	c := open(t, a)
 	for _, f := range []struct {
-		fake.Failure
+		kubetest.Failure
 		passes, quotes bool
 	}{
-		{fake.Failure{Code: 400, Reason: metav1.StatusReasonBadRequest}, false, true},
-		{fake.Failure{Code: 401, Reason: metav1.StatusReasonUnauthorized}, false, false},
-		{fake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden}, false, false},
-		{fake.Failure{Code: 404, Reason: metav1.StatusReasonNotFound}, true, false},
-		{fake.Failure{Code: 409, Reason: metav1.StatusReasonConflict}, true, false},
-		{fake.Failure{Code: 422, Reason: metav1.StatusReasonInvalid}, false, true},
-		{fake.Failure{Code: 429, Reason: metav1.StatusReasonTooManyRequests}, true, false},
-		{fake.Failure{Code: 500, Reason: metav1.StatusReasonInternalError}, true, true},
-		{fake.Failure{Code: 500, Message: "etcdserver: mvcc: database space exceeded"}, false, true},
-		{fake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable}, true, false},
+		{kubetest.Failure{Code: 400, Reason: metav1.StatusReasonBadRequest}, false, true},
+		{kubetest.Failure{Code: 401, Reason: metav1.StatusReasonUnauthorized}, false, false},
+		{kubetest.Failure{Code: 403, Reason: metav1.StatusReasonForbidden}, false, false},
+		{kubetest.Failure{Code: 404, Reason: metav1.StatusReasonNotFound}, true, false},
+		{kubetest.Failure{Code: 409, Reason: metav1.StatusReasonConflict}, true, false},
+		{kubetest.Failure{Code: 422, Reason: metav1.StatusReasonInvalid}, false, true},
+		{kubetest.Failure{Code: 429, Reason: metav1.StatusReasonTooManyRequests}, true, false},
+		{kubetest.Failure{Code: 500, Reason: metav1.StatusReasonInternalError}, true, true},
+		{kubetest.Failure{Code: 500, Message: "etcdserver: mvcc: database space exceeded"}, false, true},
+		{kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable}, true, false},
 	} {
-		a.SetFailure(func(*http.Request) *fake.Failure { return &f.Failure })
+		a.SetFailure(func(*http.Request) *kubetest.Failure { return &f.Failure })
 		_, err := c.Apply(t.Context(), configMap("b", ""), false)
 		if err == nil || kube.IsTransient(err) != f.passes || kube.QuotesObject(err) != f.quotes {
 			t.Errorf("%d: %v: transient %t, quotes the object %t", f.Code, err, kube.IsTransient(err), kube.QuotesObject(err))
@@ -237,8 +237,8 @@ func TestPool(t *testing.T) {
 		t.Errorf("NotFound must not replace the client: %v", err)
 	}
 	// The pool switches from a failing server to one that is ready.
-	a.SetFailure(func(*http.Request) *fake.Failure {
-		return &fake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "etcd has no leader"}
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "etcd has no leader"}
 	})
 	if _, err := first.Get(t.Context(), ref); err == nil {
 		t.Fatal("the request did not fail")

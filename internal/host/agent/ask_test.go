@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -130,7 +130,7 @@ func TestAskerGoes(t *testing.T) {
 // TestWhatIsTheClusters checks that a host does not record the API objects that it creates, because they belong to the
 // cluster.
 func TestWhatIsTheClusters(t *testing.T) {
-	api := kubefake.New()
+	api := kubetest.New()
 	defer api.Close()
 	h := newHost(t)
 	h.write(t, "/etc/kubernetes/admin.conf", string(api.Kubeconfig))

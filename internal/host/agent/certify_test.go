@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -18,11 +18,11 @@ import (
 // A user certificate is issued with the host's credentials. That needs no lock and changes nothing on the host.
 func TestCertify(t *testing.T) {
 	h := newHost(t)
-	a := kubefake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
 	h.write(t, "/etc/kubernetes/admin.conf", string(a.Kubeconfig))
 	before := h.State()
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if dir, last := path.Split(r.URL.Path); last == "approval" {
 			go a.Put(`{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: ` +
 				path.Base(dir) + `},
@@ -51,7 +51,7 @@ func TestCertify(t *testing.T) {
 // A bootstrap token is created without the host's lock, and is not stored on the host.
 func TestJoin(t *testing.T) {
 	h := newHost(t)
-	a := kubefake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
 	h.write(t, "/etc/kubernetes/admin.conf", string(a.Kubeconfig))
 	before := h.State()

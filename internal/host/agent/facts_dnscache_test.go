@@ -8,16 +8,16 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestDNSCacheInUse(t *testing.T) {
 	const cache, other = "169.254.20.10", "169.254.20.100"
-	running := &fake.Runtime{Pods: []*cri.PodSandbox{{Id: "a", State: cri.PodSandboxState_SANDBOX_READY}}}
-	ended := &fake.Runtime{Pods: []*cri.PodSandbox{{Id: "a", State: cri.PodSandboxState_SANDBOX_NOTREADY}}}
+	running := &hosttest.Runtime{Pods: []*cri.PodSandbox{{Id: "a", State: cri.PodSandboxState_SANDBOX_READY}}}
+	ended := &hosttest.Runtime{Pods: []*cri.PodSandbox{{Id: "a", State: cri.PodSandboxState_SANDBOX_NOTREADY}}}
 	for _, c := range []struct {
 		name, kubelet, pod string
-		runtime            *fake.Runtime
+		runtime            *hosttest.Runtime
 		want               bool
 	}{
 		{"nobody", other, other, running, false},
@@ -26,7 +26,7 @@ func TestDNSCacheInUse(t *testing.T) {
 		{"a Pod that ended", other, cache, ended, false},
 		{"the runtime is down", other, other, nil, true},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		if c.runtime != nil {
 			m.SetRuntime(c.runtime)
 		}

@@ -3,7 +3,7 @@ package agent
 import (
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -12,8 +12,8 @@ import (
 func TestEtcdDataOwner(t *testing.T) {
 	for _, manifest := range []string{manifests + "/etcd.yaml", etcdmember.ParkedManifest(manifests, "etcd")} {
 		e := gather(t, map[string]string{
-			manifest:                         manifestOf("etcd:3.7.3", "etcd", "--data-dir=/data/etcd"),
-			"/data/etcd/" + fake.SegmentPath: fake.Segment("a3", "c1", 1),
+			manifest:                             manifestOf("etcd:3.7.3", "etcd", "--data-dir=/data/etcd"),
+			"/data/etcd/" + etcdtest.SegmentPath: etcdtest.Segment("a3", "c1", 1),
 		}).Kubernetes.Etcd
 		if !e.Log || e.DataMember != "a3" || e.DataCluster != "c1" || e.RolledBack {
 			t.Errorf("with %s: got %+v", manifest, e)

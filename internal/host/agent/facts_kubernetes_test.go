@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
-	"github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -103,7 +103,7 @@ func TestManifests(t *testing.T) {
 }
 
 func TestEtcd(t *testing.T) {
-	c := fake.New("cp1", "cp2", "cp3")
+	c := etcdtest.New("cp1", "cp2", "cp3")
 	defer c.Close()
 	const dir = credential.PKIDir + "/etcd/"
 	ask := func(name string, without ...string) facts.Etcd {
@@ -169,7 +169,7 @@ func TestEtcd(t *testing.T) {
 }
 
 // membersOf returns the members of a fake etcd cluster as facts.
-func membersOf(c *fake.Cluster) []facts.EtcdMember {
+func membersOf(c *etcdtest.Cluster) []facts.EtcdMember {
 	var members []facts.EtcdMember
 	for _, m := range c.Members() {
 		members = append(members, facts.EtcdMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs,

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestMountsFollowLinksOfKnownDirectories(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	for name, content := range map[string]string{
 		"/etc/fstab":                   "/dev/sdb /ssd ext4 nofail\nserver:/ /nfs nfs nofail\n",
 		ownedFile:                      `[{"id": {"kind": "directory", "name": "/backups"}}]`,

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestSignerFacts(t *testing.T) {
@@ -18,7 +18,7 @@ func TestSignerFacts(t *testing.T) {
 			"{map[e:map[peer:{[10.0.0.3]}]] map[e:[10.0.0.4]]}",
 		`{"sources": {"e": ["10.0.0.4", "damaged"]}}`: "{map[] map[]}",
 	} {
-		env := fake.New("m", nil).Env(nil)
+		env := hosttest.New("m", nil).Env(nil)
 		if err := env.Files.Write(RenewalFile, resource.Attributes{Mode: 0o600}, strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}

@@ -13,13 +13,13 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // gather returns the facts of a fake machine with the given files and units (see declare).
 func gather(t *testing.T, files map[string]string, units ...string) facts.Host {
 	t.Helper()
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	if err := env.Files.Mkdir("/run/systemd/system", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func gather(t *testing.T, files map[string]string, units ...string) facts.Host {
 }
 
 // declare creates units, each given as "enabled NAME", "active NAME" or "disabled NAME".
-func declare(m *fake.Machine, units []string) {
+func declare(m *hosttest.Machine, units []string) {
 	for _, u := range units {
 		is, name, _ := strings.Cut(u, " ")
 		m.DeclareUnit(name, is == "active", is == "enabled")
@@ -112,7 +112,7 @@ func TestUnitsAreAskedForAtOnce(t *testing.T) {
 		{[]string{"disabled firewalld.service", "enabled nftables.service"}, []string{"firewalld.service",
 			"nftables.service"}},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		if err := env.Files.Mkdir("/run/systemd/system", resource.Attributes{Mode: 0o755}); err != nil {
 			t.Fatal(err)
@@ -129,7 +129,7 @@ func TestUnitsAreAskedForAtOnce(t *testing.T) {
 
 // Distributions give a unit aliases for the names that it has elsewhere. It must still count as one unit.
 func TestAliasesOfUnits(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	declare(m, []string{"active chrony.service", "active netfilter-persistent.service"})
 	if err := env.Files.Mkdir("/run/systemd/system", resource.Attributes{Mode: 0o755}); err != nil {

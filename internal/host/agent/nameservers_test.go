@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestNameServers(t *testing.T) {
@@ -45,13 +45,13 @@ func TestForwarders(t *testing.T) {
 }
 
 func TestWildcardsOutliveADeadNameServer(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	g := gatherer{ctx: t.Context(), env: m.Env(nil)}
 	was := strings.NewReader(facts.WildcardMark + " old.test\n")
 	if err := g.env.Files.Write(facts.PodsResolvConf, resource.Attributes{}, was); err != nil {
 		t.Fatal(err)
 	}
-	for want, found := range map[string]fake.Measured{
+	for want, found := range map[string]hosttest.Measured{
 		"new.test": {Names: []string{"kubewright.invalid.new.test."}}, "old.test": {Err: context.DeadlineExceeded},
 	} {
 		m.SetMeasured(found)

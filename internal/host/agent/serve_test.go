@@ -23,15 +23,15 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -39,7 +39,7 @@ import (
 
 // host is a fake machine on which agents run, in sequence or concurrently.
 type host struct {
-	*fake.Machine
+	*hosttest.Machine
 	env   *resource.Env
 	locks memoryLock
 	blobs contents
@@ -94,7 +94,7 @@ const bootFile = "/proc/sys/kernel/random/boot_id"
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	h := &host{Machine: fake.New("m1", nil), blobs: contents{}, endSession: func() {}}
+	h := &host{Machine: hosttest.New("m1", nil), blobs: contents{}, endSession: func() {}}
 	h.env = h.Env(nil)
 	h.write(t, bootFile, "boot 1\n")
 	return h
@@ -572,7 +572,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	h := newHost(t)
 	var stopped []string
 	fail := true
-	h.SetRuntime(&fake.Runtime{
+	h.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p1", Metadata: &cri.PodSandboxMetadata{Name: "x-m1"},
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},
@@ -900,7 +900,7 @@ func TestFinish(t *testing.T) {
 // Finish interrupts a resource that is waiting for another component.
 func TestFinishWhatWaits(t *testing.T) {
 	h := newHost(t)
-	a := kubefake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
 	h.write(t, "/etc/kubernetes/admin.conf", string(a.Kubeconfig))
 	a.Put("{apiVersion: v1, kind: Node, metadata: {name: m4}}")

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/agent"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -44,7 +44,7 @@ func member(file, name string) credential.Certificate {
 }
 
 type host struct {
-	*fake.Machine
+	*hosttest.Machine
 	Settings
 	t      *testing.T
 	lock   agent.FileLock
@@ -53,7 +53,7 @@ type host struct {
 
 // newHost returns a fake host on which the given certificates have just been applied.
 func newHost(t *testing.T, leaves ...resource.Resource) *host {
-	h := &host{Machine: fake.New("m", nil), t: t, lock: agent.FileLock{Path: filepath.Join(t.TempDir(), "lock")}}
+	h := &host{Machine: hosttest.New("m", nil), t: t, lock: agent.FileLock{Path: filepath.Join(t.TempDir(), "lock")}}
 	h.write("/proc/sys/kernel/random/boot_id", "1")
 	h.write(credential.PKIDir+"/ca.crt", string(resourcetest.Ours().Certificate))
 	h.write(etcdCA, string(resourcetest.Ours().Certificate))
@@ -148,7 +148,7 @@ func TestFiveYears(t *testing.T) {
 	starts := 0
 	start := func() {
 		starts++
-		plane.SetRuntime(&fake.Runtime{
+		plane.SetRuntime(&hosttest.Runtime{
 			Pods: []*cri.PodSandbox{{Id: "p", Metadata: &cri.PodSandboxMetadata{Name: "kube-apiserver-m"},
 				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 				Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},

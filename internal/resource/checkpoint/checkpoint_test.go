@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -33,9 +33,9 @@ const (
 )
 
 // machine returns a host with a running kubelet, its configuration and its checkpoints.
-func machine(t *testing.T, config, cpu, memory string) (*fake.Machine, *resource.Env) {
+func machine(t *testing.T, config, cpu, memory string) (*hosttest.Machine, *resource.Env) {
 	t.Helper()
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.DeclareUnit(systemd.KubeletUnit, true, true)
 	for path, content := range map[string]string{Config: config + "\n", CPU: cpu, Memory: memory} {
@@ -60,13 +60,13 @@ func valid(t *testing.T, env *resource.Env, config string) Valid {
 }
 
 func TestStale(t *testing.T) {
-	crashing := func(log ...string) func(*fake.Machine) {
-		return func(m *fake.Machine) { m.SetUnit(systemd.KubeletUnit, "activating", log...) }
+	crashing := func(log ...string) func(*hosttest.Machine) {
+		return func(m *hosttest.Machine) { m.SetUnit(systemd.KubeletUnit, "activating", log...) }
 	}
 	const refuses = "the kubelet does not start: current set of available CPUs 0-15 doesn't match with CPUs in state 0-7"
 	for _, c := range []struct {
 		name, has, cpu, memory, wants string
-		kubelet                       func(*fake.Machine)
+		kubelet                       func(*hosttest.Machine)
 		staleCPU, staleMemory         string
 	}{
 		{name: "defaults spelled out", cpu: cpuNone, memory: memNone,
@@ -107,7 +107,7 @@ func TestStale(t *testing.T) {
 		{name: "crash loop after the change", has: static, cpu: cpuNone, memory: memNone, wants: static,
 			kubelet: crashing(), staleCPU: "cpuManagerPolicy changes from none to static"},
 		{name: "crash loop, briefly running", has: static, cpu: cpuNone, wants: static,
-			kubelet:  func(m *fake.Machine) { m.SetCrashes(systemd.KubeletUnit, 3, 0) },
+			kubelet:  func(m *hosttest.Machine) { m.SetCrashes(systemd.KubeletUnit, 3, 0) },
 			staleCPU: "cpuManagerPolicy changes from none to static"},
 		{name: "crash loop, and the change is undone", has: static, cpu: cpuNone, memory: memNone, kubelet: crashing()},
 		{name: "crash loop for another reason", has: static, cpu: cpuTaken, wants: static, kubelet: crashing("no")},
@@ -116,7 +116,7 @@ func TestStale(t *testing.T) {
 		{name: "a resized machine", has: static + numa, cpu: cpuTaken, memory: memStatic, wants: static + numa,
 			kubelet: crashing(resized, "exited"), staleCPU: refuses, staleMemory: refuses},
 		{name: "running again after a refusal", has: static, cpu: cpuTaken, wants: static,
-			kubelet: func(m *fake.Machine) { m.SetUnit(systemd.KubeletUnit, "active", resized) }},
+			kubelet: func(m *hosttest.Machine) { m.SetUnit(systemd.KubeletUnit, "active", resized) }},
 	} {
 		m, env := machine(t, c.has, c.cpu, c.memory)
 		if c.kubelet != nil {

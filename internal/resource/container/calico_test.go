@@ -11,16 +11,16 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestCalicoGoes(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("eth0", "vxlan.calico")
-	m.SetRuntime(&fake.Runtime{})
+	m.SetRuntime(&hosttest.Runtime{})
 	m.SetProgram("iptables-nft-save", prints(`*filter
 :cali-FORWARD - [0:0]
 -A FORWARD -m comment --comment "cali:mp77cMpurHhyjLrM" -j MARK --set-xmark 0x10000/0x10000
@@ -46,7 +46,7 @@ COMMIT
 
 func TestCalicoGateway(t *testing.T) {
 	for destination, lacks := range map[string]bool{"00000000": false, "0101FEA9": false, "0000000A": true} {
-		env := fake.New("m", nil).Env(nil)
+		env := hosttest.New("m", nil).Env(nil)
 		resourcetest.Settled(t, files.NewFile("/proc/net/route",
 			"Iface\tDestination\tGateway\neth0\t"+destination+"\t00000000\t0001\n"), env)
 		if o, err := (container.Calico{IPv4: true}).Observe(t.Context(), env); err != nil ||
@@ -57,7 +57,7 @@ func TestCalicoGateway(t *testing.T) {
 }
 
 func TestCalicoAddresses(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	var pods []*cri.PodSandbox
 	var links []string
 	for name, at := range map[string]int64{"before": 5, "between": 15, "on-host": 15, "after": 25} {
@@ -67,7 +67,7 @@ func TestCalicoAddresses(t *testing.T) {
 		}
 	}
 	m.SetLinks(links...)
-	m.SetRuntime(&fake.Runtime{Pods: pods})
+	m.SetRuntime(&hosttest.Runtime{Pods: pods})
 	a := container.CalicoAddresses{From: time.Unix(0, 10), To: time.Unix(0, 20)}
 	o, err := a.Observe(t.Context(), m.Env(nil))
 	if got := a.Diff(o); err != nil || len(got) != 1 || got[0].What != "restart of default/between" {

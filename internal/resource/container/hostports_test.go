@@ -11,7 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -34,13 +34,13 @@ func TestHostPorts(t *testing.T) {
 		{"stopped Pod", "portmap", port, "", cri.PodSandboxState_SANDBOX_NOTREADY, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("w1", nil)
+			m := hosttest.New("w1", nil)
 			env := m.Env(nil)
 			config := base64.StdEncoding.EncodeToString([]byte(`{"plugins": [{"type": "` + c.plugin + `"}]}`))
 			resourcetest.Write("/var/lib/cni/results/cbr0-5a4db0c5-eth0", `{"containerId": "5a4db0c5", "config": "`+
 				config+`", "ifName": "eth0", "networkName": "cbr0", "result": {"cniVersion": "1.1.0"},
 				"capabilityArgs": {"portMappings": [`+c.ports+`]}}`)(t, m, env)
-			m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{{Id: "5a4db0c5", State: c.state}}})
+			m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{{Id: "5a4db0c5", State: c.state}}})
 			rules, got := c.rules, ""
 			m.SetProgram("iptables-save", func(context.Context, resource.Command) (resource.Output, error) {
 				return resource.Output{Stdout: rules}, nil

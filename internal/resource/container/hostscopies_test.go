@@ -12,7 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -60,7 +60,7 @@ func TestHostsCopies(t *testing.T) {
 			ended: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("w1", nil)
+			m := hosttest.New("w1", nil)
 			env := m.Env(nil)
 			h := container.HostsCopies{Addresses: c.wanted}
 			if o, err := h.Observe(t.Context(), env); err != nil || len(h.Diff(o)) > 0 {
@@ -77,7 +77,7 @@ func TestHostsCopies(t *testing.T) {
 			if c.ended {
 				state = cri.ContainerState_CONTAINER_EXITED
 			}
-			m.SetRuntime(&fake.Runtime{
+			m.SetRuntime(&hosttest.Runtime{
 				Pods: []*cri.PodSandbox{
 					{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": c.app}},
 					{Id: "p2", Labels: map[string]string{"io.kubernetes.pod.uid": "u2", "k8s-app": "kube-proxy"}},
@@ -133,7 +133,7 @@ func (losesFile) Open(string) (io.ReadCloser, error) { return nil, fs.ErrNotExis
 
 // A container that starts during Observe gets a fresh copy, so the stale copy read earlier must not count.
 func TestHostsCopiesOfNewContainers(t *testing.T) {
-	m := fake.New("w1", nil)
+	m := hosttest.New("w1", nil)
 	env := m.Env(nil)
 	write := func(address string) {
 		text := "# Kubernetes-managed hosts file (host network).\n# BEGIN kubewright cluster\n" + address +
@@ -144,7 +144,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 		}
 	}
 	write("10.0.0.21")
-	m.SetRuntime(&fake.Runtime{
+	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{
 			{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": "flannel"}},
 		},

@@ -10,12 +10,12 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestLogReports(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	said := "2026-11-27T10:00:00+0000 m kubelet[7]: a\n2026-11-27T10:00:01+0000 m kubelet[7]: b\n-- cursor: s=1;i=2\n"
 	var asked []string
@@ -58,7 +58,7 @@ func TestLogReports(t *testing.T) {
 		return &cri.Container{Id: id, PodSandboxId: pod, Metadata: &cri.ContainerMetadata{Name: name, Attempt: attempt},
 			CreatedAt: created, State: s}
 	}
-	m.SetRuntime(&fake.Runtime{
+	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{pod("p1", "etcd-m"), pod("p2", "web"), pod("p4", "job"),
 			{Id: "p3", Metadata: &cri.PodSandboxMetadata{Name: "tenant", Namespace: "default"}}},
 		Containers: []*cri.Container{

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -28,7 +28,7 @@ func TestManifestCopies(t *testing.T) {
 		"mine.yaml": podManifest("mine", "kube-system"), "other.yaml": podManifest("kube-scheduler", "default"),
 		"etcd.yaml": podManifest("etcd", "kube-system"),
 	}
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	for name, text := range files {
 		resourcetest.Write(dir+"/"+name, text)(t, m, env)
@@ -75,7 +75,7 @@ func TestManifestCopies(t *testing.T) {
 
 // Without copies nothing is written, because rewriting a manifest makes the kubelet resync the Pod.
 func TestNoManifestCopies(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/etc/kubernetes/manifests/etcd.yaml", podManifest("etcd", "kube-system"))(t, m, env)
 	m.Before = func(op string) error {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 var podNetwork = container.PodNetwork{
@@ -53,14 +53,14 @@ COMMIT
 COMMIT
 `
 
-func prints(text string) fake.Program {
+func prints(text string) hosttest.Program {
 	return func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Stdout: text}, nil
 	}
 }
 
 func TestPodNetworkGoes(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("lo", "eth0", "cni0", "flannel.1")
 	m.SetRoutes(netip.MustParsePrefix("10.244.3.0/24"), netip.MustParsePrefix("10.0.0.0/8"),
@@ -108,7 +108,7 @@ func TestPodNetworkGoes(t *testing.T) {
 }
 
 func TestPodNetworkOfOthersStays(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("lo", "cni0")
 	found, err := podNetwork.Observe(t.Context(), env)
@@ -122,7 +122,7 @@ func TestPodNetworkOfOthersStays(t *testing.T) {
 }
 
 func TestPodNetworkThatIsNotKnownToGo(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	m.SetProgram("iptables-save", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Code: 4, Stderr: "Another app is currently holding the xtables lock"}, nil
 	})

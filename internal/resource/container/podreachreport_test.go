@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // agedSandbox returns a sandbox of the given age. Its name is also its ID.
@@ -59,15 +59,15 @@ func TestPodReachReport(t *testing.T) {
 				"/netns/b": not(0, 1)}, want: "shop/a", missed: 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("w1", nil)
+			m := hosttest.New("w1", nil)
 			networks := map[string]string{}
 			for _, p := range c.pods {
 				if p != onHost {
 					networks[p.GetId()] = "/netns/" + p.GetId()
 				}
 			}
-			m.SetRuntime(&fake.Runtime{Pods: c.pods, Networks: networks})
-			m.SetMeasured(fake.Measured{Unreached: c.unreached})
+			m.SetRuntime(&hosttest.Runtime{Pods: c.pods, Networks: networks})
+			m.SetMeasured(hosttest.Measured{Unreached: c.unreached})
 			found, err := container.PodReachReport{Restricted: c.restricted,
 				Targets: targets}.Look(t.Context(), m.Env(nil))
 			got, ok := found.(container.PodReachFound)
@@ -83,14 +83,14 @@ func TestPodReachReport(t *testing.T) {
 			}
 		})
 	}
-	m := fake.New("w1", nil)
+	m := hosttest.New("w1", nil)
 	r := container.PodReachReport{Targets: targets}
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil {
 		t.Error("Look succeeded without a container runtime")
 	}
-	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{agedSandbox("shop", "web", 1, ready)},
+	m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{agedSandbox("shop", "web", 1, ready)},
 		Networks: map[string]string{"web": "/gone"}})
-	m.SetMeasured(fake.Measured{Err: errors.New("no such file")})
+	m.SetMeasured(hosttest.Measured{Err: errors.New("no such file")})
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil || !strings.Contains(err.Error(), "no such file") {
 		t.Errorf("with no accessible network namespace: %v", err)
 	}

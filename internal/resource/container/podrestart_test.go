@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestPodRestart(t *testing.T) {
@@ -26,7 +26,7 @@ func TestPodRestart(t *testing.T) {
 		return &cri.Container{Id: id, PodSandboxId: pod, State: state,
 			Metadata: &cri.ContainerMetadata{Name: "kube-scheduler"}}
 	}
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	var stopped []string
 	var refuses error
@@ -37,7 +37,7 @@ func TestPodRestart(t *testing.T) {
 		}
 		return nil
 	}
-	m.SetRuntime(&fake.Runtime{
+	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{pod("ours", "file", cri.PodSandboxState_SANDBOX_READY),
 			pod("before", "file", cri.PodSandboxState_SANDBOX_NOTREADY),
 			pod("theirs", "api", cri.PodSandboxState_SANDBOX_READY)},

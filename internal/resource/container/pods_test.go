@@ -9,7 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -22,9 +22,9 @@ var pods = container.Pods{
 }
 
 // podHost returns a machine with two running containers and a mounted volume. crictl is the fake crictl command.
-func podHost(t *testing.T, crictl fake.Program) (*fake.Machine, *resource.Env) {
+func podHost(t *testing.T, crictl hosttest.Program) (*hosttest.Machine, *resource.Env) {
 	t.Helper()
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.All(resourcetest.Write("/etc/systemd/system/kubelet.service", resourcetest.UnitText),
 		resourcetest.Write("/etc/systemd/system/runtime.service", resourcetest.UnitText),
@@ -45,7 +45,7 @@ func podHost(t *testing.T, crictl fake.Program) (*fake.Machine, *resource.Env) {
 	return m, env
 }
 
-func removes(env *resource.Env, tasks ...string) fake.Program {
+func removes(env *resource.Env, tasks ...string) hosttest.Program {
 	return func(context.Context, resource.Command) (resource.Output, error) {
 		for _, name := range tasks {
 			if err := env.Files.RemoveAll("/run/runtime/tasks/" + name); err != nil {
@@ -110,17 +110,17 @@ func TestPodsOfOthersStay(t *testing.T) {
 func TestPodsThatDoNotGo(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(m *fake.Machine, env *resource.Env)
-		crictl func(env *resource.Env) fake.Program
+		change func(m *hosttest.Machine, env *resource.Env)
+		crictl func(env *resource.Env) hosttest.Program
 		wrong  string // expected error; empty for success
 	}{
-		{name: "network teardown fails", crictl: func(env *resource.Env) fake.Program {
+		{name: "network teardown fails", crictl: func(env *resource.Env) hosttest.Program {
 			return func(ctx context.Context, c resource.Command) (resource.Output, error) {
 				_, err := removes(env, "a", "b")(ctx, c)
 				return resource.Output{Code: 1, Stderr: "failed to destroy network"}, err
 			}
 		}},
-		{name: "a container does not stop", crictl: func(env *resource.Env) fake.Program {
+		{name: "a container does not stop", crictl: func(env *resource.Env) hosttest.Program {
 			return func(ctx context.Context, c resource.Command) (resource.Output, error) {
 				_, err := removes(env, "a")(ctx, c)
 				return resource.Output{Code: 1, Stderr: "context deadline exceeded"}, err
@@ -129,10 +129,10 @@ func TestPodsThatDoNotGo(t *testing.T) {
 			wrong: "1 containers are still running: crictl rmp failed with exit code 1: context deadline exceeded; " +
 				"rebooting the machine also stops them"},
 		{name: "a container belongs to no Pod",
-			crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
+			crictl: func(env *resource.Env) hosttest.Program { return removes(env, "a") },
 			wrong:  "1 running containers belong to no Pod: b"},
-		{name: "a container is frozen", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
-			change: func(m *fake.Machine, env *resource.Env) {
+		{name: "a container is frozen", crictl: func(env *resource.Env) hosttest.Program { return removes(env, "a") },
+			change: func(m *hosttest.Machine, env *resource.Env) {
 				m.SetCgroups("system.slice", "kubepods.slice", "kubepods.slice/frozen")
 				m.Before = func(op string) error {
 					if op == "restart runtime.service" {
@@ -141,11 +141,11 @@ func TestPodsThatDoNotGo(t *testing.T) {
 					return nil
 				}
 			}},
-		{name: "the runtime was stopped", change: func(m *fake.Machine, _ *resource.Env) {
+		{name: "the runtime was stopped", change: func(m *hosttest.Machine, _ *resource.Env) {
 			m.SetUnit("runtime.service", "inactive")
 		},
-			crictl: func(env *resource.Env) fake.Program { return removes(env, "a", "b") }},
-		{name: "the runtime does not start", change: func(m *fake.Machine, _ *resource.Env) {
+			crictl: func(env *resource.Env) hosttest.Program { return removes(env, "a", "b") }},
+		{name: "the runtime does not start", change: func(m *hosttest.Machine, _ *resource.Env) {
 			m.SetUnit("runtime.service", "failed")
 			m.Before = func(op string) error {
 				if op == "start runtime.service" {
@@ -155,7 +155,7 @@ func TestPodsThatDoNotGo(t *testing.T) {
 			}
 		}, wrong: "cannot stop 2 running containers, because the container runtime does not start: " +
 			"bad configuration; rebooting"},
-		{name: "the runtime failed and no container runs", change: func(m *fake.Machine, env *resource.Env) {
+		{name: "the runtime failed and no container runs", change: func(m *hosttest.Machine, env *resource.Env) {
 			m.SetUnit("runtime.service", "failed")
 			_ = env.Files.RemoveAll("/run/runtime/tasks")
 		}},

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -36,7 +36,7 @@ func TestRuntimeChanges(t *testing.T) {
 			m, env := podHost(t, nil)
 			m.SetProgram("crictl", removes(env, c.end...))
 			if c.answers {
-				m.SetRuntime(&fake.Runtime{})
+				m.SetRuntime(&hosttest.Runtime{})
 			}
 			const config = "/var/lib/kubelet/config.yaml"
 			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),

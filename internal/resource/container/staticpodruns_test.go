@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestStaticPodRuns(t *testing.T) {
@@ -89,7 +89,7 @@ func TestStaticPodRuns(t *testing.T) {
 			"container etcd of etcd exited"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("m", nil)
+			m := hosttest.New("m", nil)
 			env := m.Env(nil)
 			log := "2026-01-02T03:04:05Z stdout F a\n2026-01-02T03:04:05Z stderr F b\n" +
 				"2026-01-02T03:04:05Z stdout P a long\n2026-01-02T03:04:05Z stderr F \n" +
@@ -98,7 +98,7 @@ func TestStaticPodRuns(t *testing.T) {
 				strings.NewReader(log)); err != nil {
 				t.Fatal(err)
 			}
-			m.SetRuntime(&fake.Runtime{Pods: c.pods, Containers: c.containers,
+			m.SetRuntime(&hosttest.Runtime{Pods: c.pods, Containers: c.containers,
 				Ended: map[string]*cri.ContainerStatus{
 					"c2": {ExitCode: 2, Reason: "Error", LogPath: "/var/log/pods/etcd/1.log"},
 					"c4": {ExitCode: 137, Reason: "OOMKilled", LogPath: "/var/log/pods/etcd/9.log"},
@@ -116,18 +116,18 @@ func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 		container.StaticPodRuns{Name: "etcd", Digest: "now"},
 		container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil ||
 			why != "the container runtime: no such file or directory" {
 			t.Errorf("%s: without a runtime: got %q, %v", p.ID(), why, err)
 		}
-		m.SetRuntime(&fake.Runtime{Refuses: errors.New("it starts")})
+		m.SetRuntime(&hosttest.Runtime{Refuses: errors.New("it starts")})
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it starts" {
 			t.Errorf("%s: with a starting runtime: got %q, %v", p.ID(), why, err)
 		}
 	}
-	m := fake.New("m", nil)
-	m.SetRuntime(&fake.Runtime{})
+	m := hosttest.New("m", nil)
+	m.SetRuntime(&hosttest.Runtime{})
 	if why, err := (container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"}).Check(t.Context(),
 		m.Env(nil)); why != "" || err != nil {
 		t.Errorf("with a healthy runtime: got %q, %v", why, err)

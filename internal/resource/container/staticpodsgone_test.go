@@ -11,7 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -25,10 +25,10 @@ func TestStaticPodsGone(t *testing.T) {
 				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 				Annotations: map[string]string{"kubernetes.io/config.source": source}}
 		}
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		etcd := pod("etcd", "file")
-		running := &fake.Runtime{
+		running := &hosttest.Runtime{
 			Pods: []*cri.PodSandbox{pod("kube-apiserver", "file"), pod("kube-scheduler", "api"), etcd},
 			Containers: []*cri.Container{{Id: "c1", PodSandboxId: "kube-apiserver",
 				State: cri.ContainerState_CONTAINER_RUNNING, Metadata: &cri.ContainerMetadata{Name: "kube-apiserver"}}},
@@ -68,7 +68,7 @@ func TestStaticPodsGone(t *testing.T) {
 		if names, err := env.Files.List(p.Dir); err != nil || !slices.Equal(names, []string{"etcd.yaml"}) {
 			t.Errorf("remaining manifests: %q, %v", names, err)
 		}
-		m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{etcd}})
+		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{etcd}})
 		if err := p.Apply(t.Context(), env, resource.Observed{}); err != nil || len(said()) > 0 {
 			t.Errorf("%v, the diff is %q", err, said())
 		}

@@ -7,12 +7,12 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestStaticPodsReport(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-scheduler.yaml",
 		`{apiVersion: v1, kind: Pod, metadata: {name: kube-scheduler, namespace: kube-system, annotations: {kubewright.dev/manifest: d1}},
@@ -30,7 +30,7 @@ func TestStaticPodsReport(t *testing.T) {
 	if _, err := report.Look(t.Context(), env); err == nil {
 		t.Error("Look succeeded without a container runtime")
 	}
-	m.SetRuntime(&fake.Runtime{
+	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p", State: cri.PodSandboxState_SANDBOX_READY,
 			Metadata:    &cri.PodSandboxMetadata{Name: "kube-scheduler-m"},
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestStaticPodStarted(t *testing.T) {
@@ -24,31 +24,31 @@ func TestStaticPodStarted(t *testing.T) {
 	const ready, notReady = cri.PodSandboxState_SANDBOX_READY, cri.PodSandboxState_SANDBOX_NOTREADY
 	aContainer := &cri.Container{Id: "c1", PodSandboxId: "before", State: cri.ContainerState_CONTAINER_RUNNING,
 		Metadata: &cri.ContainerMetadata{Name: "etcd"}}
-	started := &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady), pod("now", ready)}}
+	started := &hosttest.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady), pod("now", ready)}}
 	for _, c := range []struct {
 		name    string
-		is      *fake.Runtime
-		after   *fake.Runtime // the runtime's state 5 s after the kubelet restart
+		is      *hosttest.Runtime
+		after   *hosttest.Runtime // the runtime's state 5 s after the kubelet restart
 		differs bool
 		did     []string
 		failed  string
 	}{
 		{"running", started, nil, false, nil, ""},
-		{"never started", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady)}}, started, true,
+		{"never started", &hosttest.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady)}}, started, true,
 			[]string{"restart kubelet.service"}, ""},
-		{"sandbox stopped", &fake.Runtime{Pods: []*cri.PodSandbox{pod("now", notReady)}}, started, true,
+		{"sandbox stopped", &hosttest.Runtime{Pods: []*cri.PodSandbox{pod("now", notReady)}}, started, true,
 			[]string{"restart kubelet.service"}, ""},
-		{"older Pod running", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", ready)},
+		{"older Pod running", &hosttest.Runtime{Pods: []*cri.PodSandbox{pod("before", ready)},
 			Containers: []*cri.Container{aContainer}}, started, true, []string{"stop container c1",
 			"restart kubelet.service"}, ""},
-		{"restart does not help", &fake.Runtime{}, &fake.Runtime{}, true, []string{"restart kubelet.service"},
+		{"restart does not help", &hosttest.Runtime{}, &hosttest.Runtime{}, true, []string{"restart kubelet.service"},
 			"still has not started etcd, 1m15s after"},
-		{"runtime stops", &fake.Runtime{}, nil, true, []string{"restart kubelet.service"},
+		{"runtime stops", &hosttest.Runtime{}, nil, true, []string{"restart kubelet.service"},
 			"still has not started etcd, 1m15s after"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := fake.New("m", nil)
+				m := hosttest.New("m", nil)
 				env := m.Env(nil)
 				m.DeclareUnit("kubelet.service", true, true)
 				m.SetRuntime(c.is)
@@ -93,7 +93,7 @@ func TestStaticPodStarted(t *testing.T) {
 }
 
 func TestStaticPodStartedOfWhoDoesNotAnswer(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	if o, err := (container.StaticPodStarted{Name: "etcd", Digest: "now"}).Observe(
 		t.Context(), env); err == nil {
 		t.Errorf("without a runtime: got %+v", o)

@@ -8,12 +8,12 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestCertificatesReport(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	if got, err := (credential.CertificatesReport{}).Look(t.Context(), env); err != nil ||
 		len(got.([]credential.CertificateFound)) > 0 {
 		t.Fatalf("a fresh machine has %v, %v", got, err)
@@ -48,7 +48,7 @@ func TestCertificatesReport(t *testing.T) {
 }
 
 func TestCertificatesReportDuringRotation(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	old, next := resourcetest.Ours(), resourcetest.NewCA()
 	leaf, _ := resourcetest.Pair(next, pki.Request{CommonName: "kube-apiserver", Server: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)

@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -66,11 +66,11 @@ func embedded(certificate, key string) string {
 const rotated = "    client-certificate: " + resourcetest.CurrentPair + "\n    client-key: " +
 	resourcetest.CurrentPair + "\n"
 
-type machineState = func(*testing.T, *fake.Machine, *resource.Env)
+type machineState = func(*testing.T, *hosttest.Machine, *resource.Env)
 
 // put writes a file owned by root.
 func put(path string, mode fs.FileMode, content string) machineState {
-	return func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		if err := env.Files.Write(path, resource.Attributes{Mode: mode}, strings.NewReader(content)); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func put(path string, mode fs.FileMode, content string) machineState {
 }
 
 // directories creates the directories for the credentials.
-func directories(t *testing.T, _ *fake.Machine, env *resource.Env) {
+func directories(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 	t.Helper()
 	for _, dir := range []string{pkiDir, resourcetest.KubeletPKI} {
 		if err := env.Files.Mkdir(dir, resource.Attributes{Mode: 0o755}); err != nil {
@@ -89,14 +89,14 @@ func directories(t *testing.T, _ *fake.Machine, env *resource.Env) {
 }
 
 // withCA installs the cluster's CA certificate.
-func withCA(t *testing.T, m *fake.Machine, env *resource.Env) {
+func withCA(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 	t.Helper()
 	resourcetest.All(directories, put(pkiDir+"/ca.crt", 0o644, string(resourcetest.Ours().Certificate)))(t, m, env)
 }
 
 // kubeletPair installs a kubelet's current client certificate and key.
 func kubeletPair(ca func() pki.KeyPair, node string, ago time.Duration) machineState {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		certificate, key := resourcetest.Pair(ca(), kubeletRequest(node), ago)
 		put(oldPair, 0o600, certificate+key)(t, m, env)
@@ -108,7 +108,7 @@ func kubeletPair(ca func() pki.KeyPair, node string, ago time.Duration) machineS
 
 // withKubeletConf writes kubelet.conf as the kubelet does.
 func withKubeletConf(server string) machineState {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		put(resourcetest.KubeletConf, 0o600, kubeconfig("default-cluster", server, "default-auth",
 			resourcetest.Ours().Certificate, rotated))(t, m, env)
@@ -117,7 +117,7 @@ func withKubeletConf(server string) machineState {
 
 // bootstrapToken writes a bootstrap kubeconfig with the given age.
 func bootstrapToken(ago time.Duration) machineState {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		m.SetClock(-ago)
 		put(bootstrapConf, 0o600, kubeconfig("kubernetes", server, "tls-bootstrap-token-user",
@@ -152,7 +152,7 @@ var (
 
 // certificateOnMachine installs a certificate with the given age.
 func certificateOnMachine(ca func() pki.KeyPair, r pki.Request, ago time.Duration) machineState {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		certificate, key := resourcetest.Pair(ca(), r, ago)
 		resourcetest.All(put(apiCertificate.Path+".crt", 0o644, certificate),
@@ -162,7 +162,7 @@ func certificateOnMachine(ca func() pki.KeyPair, r pki.Request, ago time.Duratio
 
 // adminOnMachine writes an admin.conf.
 func adminOnMachine(server string, ago time.Duration, edit string) machineState {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		certificate, key := resourcetest.Pair(resourcetest.Ours(), adminRequest, ago)
 		put(admin.Path, 0o600, kubeconfig("kubernetes", server, "kubernetes-admin", resourcetest.Ours().Certificate,
@@ -238,7 +238,7 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "certificate with a world-readable key", Resource: apiCertificate,
 		Changes: []string{"mode of the key: 0644 → 0600"},
 		Machine: resourcetest.All(withCA, certificateOnMachine(resourcetest.Ours, apiRequest, 0),
-			func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+			func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 				if err := env.Files.SetAttributes(apiCertificate.Path+".key",
 					resource.Attributes{Mode: 0o644}); err != nil {
 					t.Fatal(err)
@@ -262,7 +262,7 @@ var scenarios = []resourcetest.Scenario{
 		Machine: resourcetest.All(withCA, put(admin.Path, 0o600, "kind: [")),
 		Changes: []string{"renewed (it is not a valid kubeconfig)"}},
 	{Name: "kubeconfig with a link", Resource: admin, Changes: []string{"type of the file: link → file"},
-		Machine: resourcetest.All(withCA, adminOnMachine(server, 0, ""), func(t *testing.T, m *fake.Machine,
+		Machine: resourcetest.All(withCA, adminOnMachine(server, 0, ""), func(t *testing.T, m *hosttest.Machine,
 			env *resource.Env) {
 			text := resourcetest.Content(t, env, admin.Path)
 			put("/root/admin.conf", 0o600, text)(t, m, env)
@@ -287,7 +287,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"kubelet.conf: absent → present"}},
 	{Name: "kubelet's identity that it cannot renew", Resource: kubeletID,
 		Changes: []string{"kubelet.conf (it does not refer to the certificate that the kubelet renews)"},
-		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "cp1", 0), func(t *testing.T, m *fake.Machine,
+		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "cp1", 0), func(t *testing.T, m *hosttest.Machine,
 			env *resource.Env) {
 			put(resourcetest.KubeletConf, 0o600, kubeconfig("kubernetes", server, "system:node:cp1",
 				resourcetest.Ours().Certificate, embedded("a", "b")))(t, m, env)
@@ -314,7 +314,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{
 			"kubelet credentials: invalid → by bootstrap token (it does not refer to the certificate that the " +
 				"kubelet renews)"},
-		Machine: resourcetest.All(withCA, func(t *testing.T, m *fake.Machine, env *resource.Env) {
+		Machine: resourcetest.All(withCA, func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 			put(resourcetest.KubeletConf, 0o600, kubeconfig("kubernetes", server, "x", resourcetest.Ours().Certificate,
 				embedded("a", "b")))(t, m, env)
 		})},
@@ -331,7 +331,7 @@ var scenarios = []resourcetest.Scenario{
 }
 
 // secretsOn returns the lines of the keys, certificates and tokens on a machine.
-func secretsOn(t *testing.T, m *fake.Machine, env *resource.Env) []string {
+func secretsOn(t *testing.T, m *hosttest.Machine, env *resource.Env) []string {
 	t.Helper()
 	hidden := []string{resourcetest.Token, resourcetest.Shared}
 	for key := range m.State() {
@@ -483,7 +483,7 @@ func TestForeignCredentialsMakeRoomForTheToken(t *testing.T) {
 // TestJoinWaits checks that Apply waits for a kubelet that gets its certificate late.
 func TestJoinWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		var said []string
 		env.Progress = func(message string) { said = append(said, message) }
@@ -521,7 +521,7 @@ func TestJoinWaits(t *testing.T) {
 
 func TestJoinGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		env := fake.New("m", nil).Env(nil)
+		env := hosttest.New("m", nil).Env(nil)
 		start := time.Now()
 		err := resource.Ensure(t.Context(), env, joined)
 		if err == nil || !strings.Contains(err.Error(), "did not join within 2m0s: it has no certificate") ||

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -15,7 +15,7 @@ func TestEtcdMemberAbsent(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		members []string
-		happens func(c *etcdfake.Cluster)
+		happens func(c *etcdtest.Cluster)
 		leaves  string
 		differs string
 		asked   []string // expected requests to etcd
@@ -28,22 +28,22 @@ func TestEtcdMemberAbsent(t *testing.T) {
 			asked:   []string{"cp1 move leader cp2", "cp2 remove cp1"}},
 		{name: "the leader, with the next member stopped", members: []string{"cp1", "cp2", "cp3", "cp4"},
 			leaves: "cp1", differs: "listed: yes → no (it is the leader: leadership is transferred first)",
-			happens: func(c *etcdfake.Cluster) { c.Stop("cp2") }, asked: []string{"cp1 move leader cp3",
+			happens: func(c *etcdtest.Cluster) { c.Stop("cp2") }, asked: []string{"cp1 move leader cp3",
 				"cp3 remove cp1"}},
 		{name: "a stopped former leader", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
 			differs: "listed: yes → no",
-			happens: func(c *etcdfake.Cluster) { c.Stop("cp1") }, asked: []string{"cp2 remove cp1"}},
+			happens: func(c *etcdtest.Cluster) { c.Stop("cp1") }, asked: []string{"cp2 remove cp1"}},
 		{name: "one of two", members: []string{"cp1", "cp2"}, leaves: "cp2", differs: "listed: yes → no",
 			asked: []string{"cp1 remove cp2"}},
 		{name: "one of three, with another stopped", members: []string{"cp1", "cp2", "cp3"},
 			leaves: "cp2", differs: "listed: yes → no",
-			happens: func(c *etcdfake.Cluster) { c.Stop("cp3") },
+			happens: func(c *etcdtest.Cluster) { c.Stop("cp3") },
 			blocked: "cp2 cannot be removed from etcd: only 1 of the 2 remaining voting members are healthy, and " +
 				"quorum needs 2 (cp3: connection refused). Restart the unreachable members, or remove " +
 				"permanently lost ones first"},
 		{name: "one of five, with another stopped", members: []string{"cp1", "cp2", "cp3", "cp4", "cp5"},
 			leaves: "cp2", differs: "listed: yes → no",
-			happens: func(c *etcdfake.Cluster) { c.Stop("cp5") }, asked: []string{"cp1 remove cp2"}},
+			happens: func(c *etcdtest.Cluster) { c.Stop("cp5") }, asked: []string{"cp1 remove cp2"}},
 		{name: "the only one", members: []string{"cp1"}, leaves: "cp1",
 			differs: "listed: yes → no (it is the leader: leadership is transferred first)",
 			blocked: "cp1 cannot be removed from etcd: it is the only voting member"},

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -24,7 +24,7 @@ func TestWhichBackupWillDo(t *testing.T) {
 		{"an old one, just tested", "v1.36.8", 600, 1, resource.Absent},
 		{"from the previous minor version", "v1.35.12", 2, 1, resource.Absent},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		const name = "test-20261220T130000Z-m"
 		now := env.Kernel.Now()

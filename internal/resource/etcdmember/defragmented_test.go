@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
-	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -60,14 +60,14 @@ func TestFullEtcdStaysFull(t *testing.T) {
 		name       string
 		live       int64
 		free       uint64
-		breaks     func(*etcdfake.Cluster)
+		breaks     func(*etcdtest.Cluster)
 		says, does string
 	}{
 		{"live data", 15 << 29, 1 << 40, nil, "live data alone takes 7.5GiB of 8GiB",
 			"cp1 compact cp1,cp1 defragment cp1"},
 		{"disk", 1 << 30, 1 << 30, nil, "defragmenting etcd needs 1.1GiB in /var/lib/etcd", "cp1 compact cp1"},
-		{"a member is down", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Stop("cp3") }, "cp3 is unreachable", ""},
-		{"corrupt", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Corrupt("cp2") }, "CORRUPT alarm", ""},
+		{"a member is down", 1, 1 << 40, func(c *etcdtest.Cluster) { c.Stop("cp3") }, "cp3 is unreachable", ""},
+		{"corrupt", 1, 1 << 40, func(c *etcdtest.Cluster) { c.Corrupt("cp2") }, "CORRUPT alarm", ""},
 	} {
 		cluster, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 		interrupted := make(chan struct{})

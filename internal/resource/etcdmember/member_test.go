@@ -7,21 +7,21 @@ import (
 	"strings"
 	"testing"
 
-	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 const peer4, peer5 = "https://10.0.0.14:2380", "https://10.0.0.15:2380"
 
 // withEtcd returns a fake etcd cluster, a machine with credentials for it, and the members' client URLs.
-func withEtcd(t *testing.T, names ...string) (*etcdfake.Cluster, *resource.Env, []string) {
+func withEtcd(t *testing.T, names ...string) (*etcdtest.Cluster, *resource.Env, []string) {
 	t.Helper()
-	c := etcdfake.New(names...)
+	c := etcdtest.New(names...)
 	t.Cleanup(c.Close)
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(c.CA))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(c.Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(c.Key))
@@ -57,7 +57,7 @@ func wantTransient(t *testing.T, err error, says ...string) {
 }
 
 // refuse makes etcd reject a kind of request with a message, until end is called.
-func refuse(c *etcdfake.Cluster, kind, message string) (end func()) {
+func refuse(c *etcdtest.Cluster, kind, message string) (end func()) {
 	c.SetFailure(func(_, at string) string {
 		if at == kind {
 			return message

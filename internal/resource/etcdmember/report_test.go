@@ -6,13 +6,13 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 // An unreachable member is a result of the report. Missing credentials are an error.
 func TestEtcdReport(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	r := etcdmember.Report{URL: "https://127.0.0.1:1"}
 	if _, err := r.Look(t.Context(), env); err == nil ||
 		!strings.Contains(err.Error(), "cannot load the credentials for etcd") {

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // savedEtcd returns a backup, the snapshot in it, and its decryption key.
@@ -41,9 +41,9 @@ func savedEtcd(t *testing.T) (content, state, key []byte) {
 
 // restoring returns a machine that can fetch the backup, with a fake etcdutl that copies the snapshot into the data
 // directory.
-func restoring(t *testing.T, content, key []byte) (*fake.Machine, *resource.Env, *[]string) {
+func restoring(t *testing.T, content, key []byte) (*hosttest.Machine, *resource.Env, *[]string) {
 	t.Helper()
-	m := fake.New("m1", nil)
+	m := hosttest.New("m1", nil)
 	env := m.Env(func(context.Context, string) (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(content)), nil
 	})

@@ -9,27 +9,27 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	etcdfake "github.com/kubewright/kubewright/internal/client/etcd/fake"
+	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 const manifestDir, dataDir = "/etc/kubernetes/manifests", "/data/etcd"
 
 // staleHost returns a machine that has the manifest and the data of a member, and the resource that sets them aside.
-func staleHost(t *testing.T, c *etcdfake.Cluster, id string) (*fake.Machine, *resource.Env, etcdmember.StaleData) {
+func staleHost(t *testing.T, c *etcdtest.Cluster, id string) (*hosttest.Machine, *resource.Env, etcdmember.StaleData) {
 	t.Helper()
-	m := fake.New("cp3", nil)
-	m.SetRuntime(&fake.Runtime{})
+	m := hosttest.New("cp3", nil)
+	m.SetRuntime(&hosttest.Runtime{})
 	env := m.Env(nil)
 	for file, content := range map[string]string{
 		"/etc/kubernetes/pki/etcd/ca.crt":                 string(c.CA),
 		"/etc/kubernetes/pki/etcd/healthcheck-client.crt": string(c.Certificate),
 		"/etc/kubernetes/pki/etcd/healthcheck-client.key": string(c.Key),
 		manifestDir + "/etcd.yaml":                        "kind: Pod\n",
-		dataDir + "/" + etcdfake.SegmentPath:              etcdfake.Segment(id, "c1", 1, 2),
+		dataDir + "/" + etcdtest.SegmentPath:              etcdtest.Segment(id, "c1", 1, 2),
 	} {
 		resourcetest.WriteFile(t, env, file, content)
 	}
@@ -87,11 +87,11 @@ func TestStaleDataResumes(t *testing.T) {
 		if err != nil || len(names) != 1 || !strings.HasPrefix(names[0], "member.aside-") {
 			t.Fatalf("interrupted at %d, the data directory holds %v, %v", point, names, err)
 		}
-		kept := dataDir + "/" + names[0] + strings.TrimPrefix(etcdfake.SegmentPath, "member")
-		if resourcetest.Content(t, env, kept) != etcdfake.Segment("dead", "c1", 1, 2) {
+		kept := dataDir + "/" + names[0] + strings.TrimPrefix(etcdtest.SegmentPath, "member")
+		if resourcetest.Content(t, env, kept) != etcdtest.Segment("dead", "c1", 1, 2) {
 			t.Errorf("interrupted at %d, the data is not kept", point)
 		}
-		resourcetest.WriteFile(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("beef", "c1"))
+		resourcetest.WriteFile(t, env, dataDir+"/"+etcdtest.SegmentPath, etcdtest.Segment("beef", "c1"))
 		if got := pendingChanges(t, r, env); got != "" {
 			t.Errorf("the replacement's data would change: %s", got)
 		}
@@ -117,10 +117,10 @@ func TestRolledBack(t *testing.T) {
 		{"never exited", nil, true, 9, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("cp3", nil)
+			m := hosttest.New("cp3", nil)
 			env := m.Env(nil)
-			resourcetest.WriteFile(t, env, dataDir+"/"+etcdfake.SegmentPath, etcdfake.Segment("a", "c1", c.lastIndex))
-			runtime := &fake.Runtime{Pods: []*cri.PodSandbox{resourcetest.Sandbox("p", "kube-system", "etcd-cp3")},
+			resourcetest.WriteFile(t, env, dataDir+"/"+etcdtest.SegmentPath, etcdtest.Segment("a", "c1", c.lastIndex))
+			runtime := &hosttest.Runtime{Pods: []*cri.PodSandbox{resourcetest.Sandbox("p", "kube-system", "etcd-cp3")},
 				Ended: map[string]*cri.ContainerStatus{}}
 			add := func(state cri.ContainerState, output string) {
 				id := string(rune('a' + len(runtime.Containers)))

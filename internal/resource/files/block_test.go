@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -30,7 +30,7 @@ func TestBlockInto(t *testing.T) {
 		{"an empty file", "", begin + "new\n" + end},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("m", nil)
+			m := hosttest.New("m", nil)
 			env := m.Env(nil)
 			resourcetest.Write("/f", c.before)(t, m, env)
 			b := files.Block{Path: "/f", Name: "h", Text: "new"}
@@ -44,7 +44,7 @@ func TestBlockInto(t *testing.T) {
 
 func TestBlockStaysLast(t *testing.T) {
 	const block = "# BEGIN kubewright h\nours\n# END kubewright h\n"
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/f", "a\n"+block+"appended")(t, m, env)
 	resourcetest.Settled(t, files.Block{Path: "/f", Name: "h", Text: "ours", Last: true}, env)
@@ -56,7 +56,7 @@ func TestBlockStaysLast(t *testing.T) {
 func quoted(text string) string { return fmt.Sprintf("0664 u:g %q", text) }
 
 func TestBlockDiffShowsTheFile(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/f", "1\n2\n3\n4\n")(t, m, env)
 	b := files.Block{Path: "/f", Name: "h", Text: "new"}
@@ -72,7 +72,7 @@ func TestBlockDiffShowsTheFile(t *testing.T) {
 }
 
 func TestBlockFollowsALink(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/run/f", "a\n")(t, m, env)
 	if err := env.Files.Link("../run/f", "/etc/f"); err != nil {
@@ -103,7 +103,7 @@ func TestBlockFollowsALink(t *testing.T) {
 }
 
 func TestBlockLeavesWhatOthersWrote(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	b := files.Block{Path: "/f", Name: "h", Text: "x"}
 	o, err := b.Observe(t.Context(), env)
@@ -128,7 +128,7 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	b := files.Block{Path: "/f", Name: "h", Text: "x", Once: &systemd.HTTPAnswers{Name: "the API", URL: s.URL}}
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)

@@ -3,13 +3,13 @@ package files_test
 import (
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestClusterFileReport(t *testing.T) {
-	env := fake.New("c1", new(fake.Contents)).Env(nil)
+	env := hosttest.New("c1", new(hosttest.Contents)).Env(nil)
 	if got, err := (files.ClusterFileReport{}).Look(t.Context(), env); err != nil ||
 		len(got.(files.ClusterFileFound).Content) > 0 {
 		t.Errorf("without a stored file: %v, %v", got, err)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/local"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -31,7 +31,7 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 		{"not empty, behind a link", true, []string{"theirs"}, true, "ours theirs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("m", nil)
+			m := hosttest.New("m", nil)
 			env := m.Env(nil)
 			if err := env.Files.Mkdir("/data", resource.Attributes{Mode: 0o700}); err != nil {
 				t.Fatal(err)

@@ -10,19 +10,19 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // An API server is stopped before its etcd member's manifest changes, and only then.
 func TestAnotherPodEndsFirst(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	var did []string
 	m.Before = func(op string) error {
 		did = append(did, op)
 		return nil
 	}
-	m.SetRuntime(&fake.Runtime{
+	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{{
 			Id: "api", State: cri.PodSandboxState_SANDBOX_READY,
 			Metadata:    &cri.PodSandboxMetadata{Name: "kube-apiserver-m"},

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -26,7 +26,7 @@ func readIdentity(t *testing.T, env *resource.Env) facts.Identity {
 }
 
 func TestIdentityIsTheClusters(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	resourcetest.Settled(t, files.Identity{Cluster: "abc", ClusterName: "prod"}, env)
 	first := readIdentity(t, env)
 	if first.Cluster != "abc" || first.ClusterName != "prod" {
@@ -48,7 +48,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 }
 
 func TestIdentityOfOthersStays(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write(files.IdentityPath, `{"machine":"1","cluster":"xyz","clusterName":"test"}`)(t, m, env)
 	if err := (files.Identity{Cluster: "abc"}).Undo(t.Context(), env,

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
@@ -49,7 +49,7 @@ func eachFiles(t *testing.T, test func(t *testing.T, f resource.Files)) {
 		f, _ := localFiles(t)
 		test(t, f)
 	})
-	t.Run("fake", func(t *testing.T) { test(t, fake.New("m", nil).Env(nil).Files) })
+	t.Run("fake", func(t *testing.T) { test(t, hosttest.New("m", nil).Env(nil).Files) })
 }
 
 // describePath returns a description of the file at path.
@@ -252,7 +252,7 @@ func TestLocalOwners(t *testing.T) {
 }
 
 func TestFakeDiskIsFull(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	m.SetFree(2)
 	if err := m.Env(nil).Files.Write("/c", resource.Attributes{}, strings.NewReader("xyz")); !errors.Is(err,
 		syscall.ENOSPC) {

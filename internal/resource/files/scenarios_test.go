@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -17,13 +17,13 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"present: absent → present"}},
 	{Name: "directory with another mode and owner", Resource: files.Directory{Path: "/srv/a"},
 		Changes: []string{"mode: 0700 → 0755", "owner: u:g → root:root"},
-		Machine: func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+		Machine: func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 			if err := env.Files.Mkdir("/srv/a", resource.Attributes{Mode: 0o700, Owner: "u", Group: "g"}); err != nil {
 				t.Fatal(err)
 			}
 		}},
 	{Name: "directory behind a link", Resource: files.Directory{Path: "/data"},
-		Machine: func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+		Machine: func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 			if err := env.Files.Link("/var", "/data"); err != nil {
 				t.Fatal(err)
 			}
@@ -40,13 +40,13 @@ var scenarios = []resourcetest.Scenario{
 		Machine: resourcetest.Write("/etc/localtime", "zone"), Changes: []string{"type: file → link to /usr"}},
 	{Name: "link instead of a link", Resource: files.Link{Path: "/etc/l", Target: "/usr"},
 		Changes: []string{"target: ../var → /usr"},
-		Machine: func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+		Machine: func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 			if err := env.Files.Link("../var", "/etc/l"); err != nil {
 				t.Fatal(err)
 			}
 		}},
 	{Name: "link with an equivalent target", Resource: files.Link{Path: "/etc/l", Target: "/usr"},
-		Machine: func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+		Machine: func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 			if err := env.Files.Link("../usr", "/etc/l"); err != nil {
 				t.Fatal(err)
 			}

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -46,7 +46,7 @@ func TestWhatFewMayReadIsNotShown(t *testing.T) {
 		{"block in a private file", files.Block{Path: "/etc/fstab", Name: "x", Text: "new"}, 0o640, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			env := fake.New("m", nil).Env(nil)
+			env := hosttest.New("m", nil).Env(nil)
 			if err := env.Files.Write("/etc/fstab", resource.Attributes{Mode: c.mode},
 				strings.NewReader(was)); err != nil {
 				t.Fatal(err)
@@ -133,7 +133,7 @@ func TestManifestIsShownMasked(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			f := files.NewFile("/etc/kubernetes/manifests/kube-apiserver.yaml", c.now)
 			f.Mode, f.ShowMasked, f.Disturbs = 0o600, true, true
-			env := fake.New("m", nil).Env(nil)
+			env := hosttest.New("m", nil).Env(nil)
 			if err := env.Files.Write(f.Path, resource.Attributes{Mode: 0o600}, strings.NewReader(c.was)); err != nil {
 				t.Fatal(err)
 			}

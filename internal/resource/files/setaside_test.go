@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -22,7 +22,7 @@ func TestSetAside(t *testing.T) {
 		{"a member's data", []string{"/var/lib/etcd/member/snap/db", "/var/lib/etcd/member/wal/0.wal"}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := fake.New("m", nil)
+			m := hosttest.New("m", nil)
 			env := m.Env(nil)
 			for _, f := range c.files {
 				resourcetest.Write(f, "x")(t, m, env)
@@ -66,7 +66,7 @@ func TestSetAside(t *testing.T) {
 }
 
 func TestSetAsideAFile(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/etc/cni/net.d/00-multus.conf", "{}")(t, m, env)
 	if err := resource.Ensure(t.Context(), env, files.SetAside{Path: "/etc/cni/net.d/00-multus.conf"}); err != nil {

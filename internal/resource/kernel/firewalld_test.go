@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -22,9 +22,9 @@ type stoppableFirewalld struct {
 	runtime, permanent map[string]bool
 }
 
-func newStoppedFirewalld(t *testing.T) (*stoppableFirewalld, *fake.Machine) {
+func newStoppedFirewalld(t *testing.T) (*stoppableFirewalld, *hosttest.Machine) {
 	t.Helper()
-	f, m := &stoppableFirewalld{permanent: map[string]bool{"public port 22/tcp": true}}, fake.New("m", nil)
+	f, m := &stoppableFirewalld{permanent: map[string]bool{"public port 22/tcp": true}}, hosttest.New("m", nil)
 	if err := m.Env(nil).Files.Mkdir(resource.Dir, resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}

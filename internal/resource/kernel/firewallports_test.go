@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -20,7 +20,7 @@ func ports(tool string) kernel.FirewallPorts {
 
 // firewalld installs a fake firewall-cmd that lists ports and sources like the real one. It also saves them to a file,
 // so that they are part of the machine's state.
-func firewalld(m *fake.Machine) {
+func firewalld(m *hosttest.Machine) {
 	env := m.Env(nil)
 	kept := map[bool]map[string][]string{ // keyed by permanent, then by rule kind
 		false: {"port": {"22/tcp", "2379-2381/tcp"}},
@@ -65,7 +65,7 @@ func firewalld(m *fake.Machine) {
 }
 
 // ufw installs a fake ufw that stores its rules in the format of "ufw show added".
-func ufw(m *fake.Machine) {
+func ufw(m *hosttest.Machine) {
 	env := m.Env(nil)
 	rules := []string{"ufw allow 22/tcp", "ufw deny 6443/tcp", "ufw allow 6443/tcp0"}
 	save := func() error {
@@ -102,7 +102,7 @@ func TestFirewalldMergesPorts(t *testing.T) {
 			true},
 		{"2379/tcp", false}, {"2379-2380/udp", false}, {"2380-2381/tcp", false}, {"", false},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		m.SetProgram("firewall-cmd", func(_ context.Context, cmd resource.Command) (resource.Output, error) {
 			if slices.Contains(cmd.Args, "--list-ports") {
 				return resource.Output{Stdout: c.open}, nil
@@ -125,7 +125,7 @@ func TestFirewalldMergesPorts(t *testing.T) {
 func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 	for _, c := range []struct {
 		tool        string
-		start       func(*fake.Machine)
+		start       func(*hosttest.Machine)
 		first, then []string
 		changes     []string
 		asked       string // the firewall's expected listing afterwards
@@ -142,7 +142,7 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 			[]string{"port 10250/tcp: open → closed (opened by Kubewright and no longer needed)"},
 			"ufw allow 22/tcp\nufw deny 6443/tcp\nufw allow 6443/tcp0\nufw allow 6443/tcp comment 'kubewright'"},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		c.start(m)
 		if err := env.Files.Mkdir("/var/lib/kubewright", resource.Attributes{Mode: 0o755}); err != nil {
@@ -191,7 +191,7 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 // TestFirewallPortsWithADamagedRecord checks that an unreadable record changes nothing and yields an error with a
 // remedy.
 func TestFirewallPortsWithADamagedRecord(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	ufw(m)
 	f := kernel.FirewallPorts{Tool: "ufw", Ports: []string{"10250/tcp"}}
@@ -211,7 +211,7 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 
 func TestUFWWithoutVRRP(t *testing.T) {
 	const rule = "-A ufw-before-input -p 112 -j ACCEPT"
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	m.SetProgram("ufw", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		if slices.Contains(c.Args, "vrrp") {
 			return resource.Output{Code: 1, Stderr: "ERROR: Unsupported protocol 'vrrp'\n"}, nil

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
 func TestKernelLogReport(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	m.SetProgram("journalctl", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		if slices.ContainsFunc(c.Args, func(a string) bool { return strings.HasPrefix(a, "--priority") }) {
 			return resource.Output{}, nil // the kernel logs many of these messages at info level

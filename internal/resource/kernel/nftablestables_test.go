@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
 // TestNftablesTables checks that rules flushed behind an active unit are detected and reloaded.
 func TestNftablesTables(t *testing.T) {
 	const unit, both = "rules.service", "table ip filter\ntable ip ours\ntable ip6 ours\n"
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	tables := both
 	m.SetProgram("nft", func(_ context.Context, c resource.Command) (resource.Output, error) {

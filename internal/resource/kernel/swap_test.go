@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 // TestSwapKeepsItsPriorities checks that Undo restores explicit priorities, and the order of the areas without one.
 func TestSwapKeepsItsPriorities(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	was := []resource.SwapArea{
 		{Path: "/zram", Size: 1 << 30, Priority: 100}, {Path: "/b", Size: 1 << 30, Priority: 0},

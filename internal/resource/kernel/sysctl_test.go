@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestSysctlOfAModuleThatIsPlanned(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	m.DeclareModule("br_netfilter", resource.ModuleAvailable)
 	m.DeclareSysctl("net.bridge.x", "0", "br_netfilter")
 	env := m.Env(nil)
@@ -38,7 +38,7 @@ func TestSysctlOfAModuleThatIsPlanned(t *testing.T) {
 // every plan.
 func TestSysctlThatRefuses(t *testing.T) {
 	for _, refusal := range []error{syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EINVAL, fs.ErrPermission} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		m.DeclareSysctl("a.b", "0", "")
 		m.LockSysctl("a.b", "", refusal)
@@ -63,7 +63,7 @@ func TestSysctlThatRefuses(t *testing.T) {
 // TestSysctlFileLowersNothing follows a limit through reboots and manual changes. The file must never lower a value
 // that the host already has.
 func TestSysctlFileLowersNothing(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.DeclareSysctl("a.b", "100", "")
 	m.DeclareSysctl("a.switch", "0", "")
@@ -107,7 +107,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 // TestSysctlThatWasRaisedFurther covers a limit that an administrator raises after Kubewright did.
 func TestSysctlThatWasRaisedFurther(t *testing.T) {
 	for after, want := range map[string]string{"10": "5", "50": "50", "7": "5"} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		m.DeclareSysctl("a.b", "5", "")
 		s := kernel.Sysctl{Name: "a.b", Value: "10", AtLeast: true}
@@ -131,7 +131,7 @@ func TestSysctlThatWasRaisedFurther(t *testing.T) {
 func TestSysctlThatMovesOthers(t *testing.T) {
 	const redirects, one, other = "net.ipv4.conf.all.accept_redirects", "net.ipv4.conf.eth0/100.forwarding",
 		"net.ipv4.conf.eth1.forwarding"
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	for _, dir := range []string{"all", "eth0.100", "eth1"} {
 		if err := env.Files.Mkdir("/proc/sys/net/ipv4/conf/"+dir, resource.Attributes{Mode: 0o755}); err != nil {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
@@ -55,7 +55,7 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 // removed.
 func checkUndo(t *testing.T, u resource.Undoer, paths []string, previous resource.Observed) {
 	t.Helper()
-	env := fake.New("m1", nil).Env(nil)
+	env := hosttest.New("m1", nil).Env(nil)
 	env.Kept = func(digest string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(digest)), nil }
 	for _, p := range paths {
 		if err := env.Files.Write(p, resource.Attributes{Mode: 0o600}, strings.NewReader("applied")); err != nil {

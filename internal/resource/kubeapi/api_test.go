@@ -10,18 +10,18 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // withAPI returns a fake API and a machine with credentials for it.
-func withAPI(t *testing.T) (*kubefake.API, *resource.Env, kubeapi.API) {
+func withAPI(t *testing.T) (*kubetest.API, *resource.Env, kubeapi.API) {
 	t.Helper()
-	a := kubefake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	env.Kube = &kube.Pool{}
 	t.Cleanup(env.Kube.Close)
 	if err := env.Files.Write("/etc/kubernetes/admin.conf", resource.Attributes{Mode: 0o600},
@@ -133,11 +133,11 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 		500: {metav1.StatusReasonInternalError, true}, 503: {metav1.StatusReasonServiceUnavailable, true},
 	} {
 		a, env, api := withAPI(t)
-		a.SetFailure(func(r *http.Request) *kubefake.Failure {
+		a.SetFailure(func(r *http.Request) *kubetest.Failure {
 			if r.Method != http.MethodPatch {
 				return nil
 			}
-			return &kubefake.Failure{Code: code, Reason: f.reason, Message: "quoted"}
+			return &kubetest.Failure{Code: code, Reason: f.reason, Message: "quoted"}
 		})
 		err := object(t, api, aConfigMap).Apply(t.Context(), env, resource.Observed{})
 		if _, transient := errors.AsType[resource.TransientError](err); transient != f.transient ||

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -151,10 +151,10 @@ func TestDrain(t *testing.T) {
 	a.Put(strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1))
 	// The first patch conflicts with a controller. The budget allows the next eviction once a replacement Pod exists.
 	faster := true
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method == http.MethodPatch && faster {
 			faster = false
-			return &kubefake.Failure{Code: 409, Reason: metav1.StatusReasonConflict, Message: "changed"}
+			return &kubetest.Failure{Code: 409, Reason: metav1.StatusReasonConflict, Message: "changed"}
 		}
 		return nil
 	})
@@ -253,11 +253,11 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			for _, o := range append(c.objects, c.node) {
 				a.Put(o)
 			}
-			a.SetFailure(func(r *http.Request) *kubefake.Failure {
+			a.SetFailure(func(r *http.Request) *kubetest.Failure {
 				if !strings.HasSuffix(r.URL.Path, "/webhook/eviction") {
 					return nil
 				}
-				return &kubefake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
+				return &kubetest.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
 			})
 			err := (kubeapi.Drain{API: api, Node: "m1", Timeout: 3 * time.Second}).Apply(t.Context(), env,
 				resource.Observed{})
@@ -290,11 +290,11 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		t.Parallel()
 		a, env, api := withAPI(t)
 		a.Put(readyNode)
-		a.SetFailure(func(r *http.Request) *kubefake.Failure {
+		a.SetFailure(func(r *http.Request) *kubetest.Failure {
 			if !strings.HasSuffix(r.URL.Path, "/pods") {
 				return nil
 			}
-			return &kubefake.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
+			return &kubetest.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
 		})
 		err := (kubeapi.Drain{API: api, Node: "m1", Timeout: time.Second}).Apply(t.Context(), env, resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
@@ -315,11 +315,11 @@ func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 		said = append(said, m)
 		a.SetFailure(nil)
 	}
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if !strings.HasSuffix(r.URL.Path, "/pods") {
 			return nil
 		}
-		return &kubefake.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
+		return &kubetest.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
 	})
 	d := kubeapi.Drain{API: api, Node: "m1"}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil {

@@ -8,7 +8,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -59,7 +59,7 @@ func TestFlannelSubnet(t *testing.T) {
 	// Apply stops flannel, which announces the new CIDR after the kubelet restarts it.
 	a.Put(reregistered)
 	write(ofOld)
-	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{
+	m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{
 		resourcetest.Sandbox("flannel", "kube-flannel", "kube-flannel-ds-x"),
 		resourcetest.Sandbox("other", "default", "other"),
 	}, Containers: []*cri.Container{resourcetest.RunningContainer("c1", "flannel"),

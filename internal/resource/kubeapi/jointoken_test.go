@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -44,8 +44,8 @@ func TestJoinToken(t *testing.T) {
 		other.Token == made.Token {
 		t.Errorf("second token = %v, %v", other, err)
 	}
-	a.SetFailure(func(*http.Request) *kubefake.Failure {
-		return &kubefake.Failure{Code: 422, Reason: metav1.StatusReasonInvalid, Message: "quoted"}
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 422, Reason: metav1.StatusReasonInvalid, Message: "quoted"}
 	})
 	if made, err := (kubeapi.JoinToken{API: api, TTL: time.Hour}).Make(t.Context(), env); err == nil ||
 		strings.Contains(err.Error(), "quoted") || made.Token != "" {

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -36,10 +36,10 @@ func TestNode(t *testing.T) {
 	}
 	// The first patch conflicts with a controller.
 	faster := true
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method == http.MethodPatch && faster {
 			faster = false
-			return &kubefake.Failure{Code: 409, Reason: metav1.StatusReasonConflict, Message: "changed"}
+			return &kubetest.Failure{Code: 409, Reason: metav1.StatusReasonConflict, Message: "changed"}
 		}
 		return nil
 	})
@@ -136,8 +136,8 @@ func TestNodeIsWaitedFor(t *testing.T) {
 		a.Object(m1).GetLabels()["a"] != "b" {
 		t.Errorf("progress = %q; the node is %v", said, a.Object(m1))
 	}
-	a.SetFailure(func(*http.Request) *kubefake.Failure {
-		return &kubefake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "nodes is forbidden"}
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "nodes is forbidden"}
 	})
 	if err := (kubeapi.Node{API: api, Name: "m1"}).Apply(t.Context(), env, resource.Observed{}); err == nil ||
 		!strings.Contains(err.Error(), "forbidden") {

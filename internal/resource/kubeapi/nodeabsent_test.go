@@ -8,7 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -20,7 +20,7 @@ const (
 )
 
 // deletions returns the names of the deleted objects in order, without duplicates.
-func deletions(a *kubefake.API) []string {
+func deletions(a *kubetest.API) []string {
 	var paths []string
 	for _, r := range a.Requests() {
 		if path, ok := strings.CutPrefix(r, "DELETE "); ok {
@@ -90,9 +90,9 @@ func TestNodeAbsentSparesOthers(t *testing.T) {
 			"")))
 		a.SetFailure(nil)
 	}
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method == http.MethodDelete {
-			return &kubefake.Failure{Code: 409, Reason: metav1.StatusReasonConflict,
+			return &kubetest.Failure{Code: 409, Reason: metav1.StatusReasonConflict,
 				Message: "the UID in the precondition does not match"}
 		}
 		return nil

@@ -6,22 +6,22 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 // joinedMachine returns a fake API and a machine whose kubelet has joined it. The function restarted is called when the
 // kubelet restarts.
-func joinedMachine(t *testing.T, restarted func(*kubefake.API)) (
-	*kubefake.API, *fake.Machine, *resource.Env, kubeapi.API,
+func joinedMachine(t *testing.T, restarted func(*kubetest.API)) (
+	*kubetest.API, *hosttest.Machine, *resource.Env, kubeapi.API,
 ) {
 	t.Helper()
-	a := kubefake.New()
+	a := kubetest.New()
 	t.Cleanup(a.Close)
-	m := fake.New("m1", nil)
+	m := hosttest.New("m1", nil)
 	m.DeclareUnit("kubelet.service", true, true)
 	m.Before = func(op string) error {
 		if op == "restart kubelet.service" {
@@ -46,7 +46,7 @@ const (
 func TestNodeRegistered(t *testing.T) {
 	t.Parallel() // the test waits for several seconds
 	restarts := 0
-	a, _, env, api := joinedMachine(t, func(a *kubefake.API) {
+	a, _, env, api := joinedMachine(t, func(a *kubetest.API) {
 		restarts++
 		a.Put(reregistered)
 	})

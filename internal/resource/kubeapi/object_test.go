@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -192,11 +192,11 @@ func TestPodsAreReplaced(t *testing.T) {
 func TestWhatCannotBeChanged(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(aConfigMap)
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method != http.MethodPatch {
 			return nil
 		}
-		return &kubefake.Failure{Code: 422, Reason: metav1.StatusReasonInvalid,
+		return &kubetest.Failure{Code: 422, Reason: metav1.StatusReasonInvalid,
 			Message: "spec.selector: field is immutable"}
 	})
 	o, err := object(t, api, aConfigMap).Observe(t.Context(), env)

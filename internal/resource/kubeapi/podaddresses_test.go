@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/fake"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -64,7 +64,7 @@ func TestPodAddresses(t *testing.T) {
 	// The budget waits for db to become ready, which never happens.
 	a.Put(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: default, name: db},
   spec: {selector: {matchLabels: {app: db}}}, status: {disruptionsAllowed: 0, desiredHealthy: 1, currentHealthy: 0}}`)
-	m.SetRuntime(&fake.Runtime{Pods: pods, Containers: containers})
+	m.SetRuntime(&hosttest.Runtime{Pods: pods, Containers: containers})
 	says := func(want, note string) resource.Observed {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
@@ -143,7 +143,7 @@ func TestPodsFollowPolicy(t *testing.T) {
 			resourcetest.Settled(t, files.NewFile(dir+address, name+"\r\neth0"), env)
 		}
 		m.SetLinks("cni0", "veth1", container.CalicoLink(pods["routed"]))
-		m.SetRuntime(&fake.Runtime{Pods: slices.Collect(maps.Values(pods))})
+		m.SetRuntime(&hosttest.Runtime{Pods: slices.Collect(maps.Values(pods))})
 		env.Progress = func(string) { pods[goes].State = cri.PodSandboxState_SANDBOX_NOTREADY }
 		resourcetest.Settled(t, kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0",
 			Policy: policy}, env)

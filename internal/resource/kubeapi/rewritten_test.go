@@ -17,7 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -50,7 +50,7 @@ func TestRewritten(t *testing.T) {
 	if *programs == "" {
 		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
 	}
-	dir, env := t.TempDir(), fake.New("m", nil).Env(nil)
+	dir, env := t.TempDir(), hosttest.New("m", nil).Env(nil)
 	write := func(name, content string) {
 		resourcetest.WriteFile(t, env, "/"+name, content)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -34,8 +34,8 @@ func TestNodeReady(t *testing.T) {
 			t.Errorf("%s: %q, %v", c.node, why, err)
 		}
 	}
-	a.SetFailure(func(*http.Request) *kubefake.Failure {
-		return &kubefake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
 	})
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no leader") {
 		t.Errorf("got %q, %v", why, err)

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -105,9 +105,9 @@ func TestTokenSecrets(t *testing.T) {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: %s}, type: %s, "+
 			"data: {token: %s}}", s[0], s[1], inBase64(aJWT(s[0], ""))))
 	}
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if strings.HasSuffix(r.URL.Path, "/fixed") {
-			return &kubefake.Failure{Code: 422, Message: "its content"}
+			return &kubetest.Failure{Code: 422, Message: "its content"}
 		}
 		return nil
 	})
@@ -124,7 +124,7 @@ func TestTokenSecrets(t *testing.T) {
 
 func TestPodTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		m.DeclareUnit(systemd.KubeletUnit, true, true)
 		env := m.Env(nil)
 		checkReport(t, env, kubeapi.PodTokensReport{KeyID: "new"}, []string{})
@@ -176,7 +176,7 @@ func TestHoldersReport(t *testing.T) {
 }
 
 func TestCredentialsReport(t *testing.T) {
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	line := func(n int, user, id, agent, pod string) string {
 		return fmt.Sprintf(`{"user":{"username":%q,"extra":{"authentication.kubernetes.io/credential-id":[%q],`+

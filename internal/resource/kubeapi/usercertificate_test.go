@@ -11,14 +11,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	kubefake "github.com/kubewright/kubewright/internal/client/kube/fake"
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // respondWithStatus simulates a controller that sets the given status on each approved request.
-func respondWithStatus(a *kubefake.API, status string) {
-	a.SetFailure(func(r *http.Request) *kubefake.Failure {
+func respondWithStatus(a *kubetest.API, status string) {
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if dir, last := path.Split(r.URL.Path); r.Method == http.MethodPatch && last == "approval" {
 			go a.Put(`{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: ` +
 				path.Base(dir) + `}, status: ` + status + `}`)
@@ -60,8 +60,8 @@ func TestUserCertificateThatIsNotSigned(t *testing.T) {
 		"DELETE /apis/certificates.k8s.io/v1/certificatesigningrequests/kubewright-user-") {
 		t.Errorf("last request = %s", last)
 	}
-	a.SetFailure(func(*http.Request) *kubefake.Failure {
-		return &kubefake.Failure{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden,
+	a.SetFailure(func(*http.Request) *kubetest.Failure {
+		return &kubetest.Failure{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden,
 			Message: "system:masters group is not allowed"}
 	})
 	_, err := u.Issue(t.Context(), env)

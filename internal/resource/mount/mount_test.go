@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 // machine returns a host with some files. Content that begins with "-> " makes a symbolic link.
 func machine(t *testing.T, fstab, table string, more map[string]string) *resource.Env {
 	t.Helper()
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	put := func(name, content string) {
 		err := env.Files.Write(name, resource.Attributes{Mode: 0o644}, strings.NewReader(content))
 		if target, isLink := strings.CutPrefix(content, "-> "); isLink && err == nil {

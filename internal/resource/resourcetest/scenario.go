@@ -14,13 +14,13 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 // Scenario is a resource and the initial state of its machine.
 type Scenario struct {
 	Name     string
-	Machine  func(t *testing.T, m *fake.Machine, env *resource.Env)
+	Machine  func(t *testing.T, m *hosttest.Machine, env *resource.Env)
 	Resource resource.Resource
 	// Changes are the expected differences as shown to users, or none if the resource is already in its desired state.
 	Changes []string
@@ -35,8 +35,8 @@ type Scenario struct {
 }
 
 // Write returns a setup function that creates a user's file.
-func Write(path, content string) func(*testing.T, *fake.Machine, *resource.Env) {
-	return func(t *testing.T, _ *fake.Machine, env *resource.Env) {
+func Write(path, content string) func(*testing.T, *hosttest.Machine, *resource.Env) {
+	return func(t *testing.T, _ *hosttest.Machine, env *resource.Env) {
 		t.Helper()
 		if err := env.Files.Write(path, resource.Attributes{Mode: 0o664, Owner: "u", Group: "g"},
 			strings.NewReader(content)); err != nil {
@@ -46,8 +46,8 @@ func Write(path, content string) func(*testing.T, *fake.Machine, *resource.Env) 
 }
 
 // All combines several setup functions.
-func All(steps ...func(*testing.T, *fake.Machine, *resource.Env)) func(*testing.T, *fake.Machine, *resource.Env) {
-	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
+func All(steps ...func(*testing.T, *hosttest.Machine, *resource.Env)) func(*testing.T, *hosttest.Machine, *resource.Env) {
+	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		for _, s := range steps {
 			s(t, m, env)
 		}
@@ -55,14 +55,14 @@ func All(steps ...func(*testing.T, *fake.Machine, *resource.Env)) func(*testing.
 }
 
 // OnMachine adapts a setup function that needs only the machine.
-func OnMachine(do func(m *fake.Machine)) func(*testing.T, *fake.Machine, *resource.Env) {
-	return func(_ *testing.T, m *fake.Machine, _ *resource.Env) { do(m) }
+func OnMachine(do func(m *hosttest.Machine)) func(*testing.T, *hosttest.Machine, *resource.Env) {
+	return func(_ *testing.T, m *hosttest.Machine, _ *resource.Env) { do(m) }
 }
 
 // Start creates the scenario's machine.
-func (s Scenario) Start(t *testing.T) (*fake.Machine, *resource.Env) {
+func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 	t.Helper()
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(func(context.Context, string) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(s.blob)), nil
 	})

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -24,7 +24,7 @@ func TestAnswers(t *testing.T) {
 		{"only output", resource.Output{Code: 1, Stdout: "first\nout\n"}, "it: out"},
 		{"silent", resource.Output{Code: 1}, "it: no output"},
 	} {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		m.SetProgram("ask", func(_ context.Context, cmd resource.Command) (resource.Output, error) {
 			if strings.Join(cmd.Args, " ") != "a b" {
 				t.Errorf("%s: got arguments %q", c.name, cmd.Args)
@@ -37,14 +37,14 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 	if why, err := (systemd.Answers{Name: "it", Command: []string{"ask"}}).Check(t.Context(),
-		fake.New("m", nil).Env(nil)); err == nil {
+		hosttest.New("m", nil).Env(nil)); err == nil {
 		t.Errorf("for a missing program: got %q and no error", why)
 	}
 }
 
 func TestAnswersInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		m.SetProgram("ask", func(ctx context.Context, _ resource.Command) (resource.Output, error) {
 			<-ctx.Done()
 			return resource.Output{}, ctx.Err()

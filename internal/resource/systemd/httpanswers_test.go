@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -20,7 +20,7 @@ func TestHTTPAnswers(t *testing.T) {
 		_, _ = io.WriteString(w, said)
 	}))
 	defer s.Close()
-	env := fake.New("m", nil).Env(nil)
+	env := hosttest.New("m", nil).Env(nil)
 	put := func(path, content string) {
 		t.Helper()
 		if err := env.Files.Write(path, resource.Attributes{Mode: 0o600}, strings.NewReader(content)); err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -18,24 +18,24 @@ var scenarios = []resourcetest.Scenario{
 		Machine: resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText),
 		Changes: []string{"active: inactive → active", "enabled: disabled → enabled"}},
 	{Name: "unit that failed", Resource: systemd.Unit{Name: "a.service", Active: true},
-		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
+		Machine: resourcetest.OnMachine(func(m *hosttest.Machine) {
 			m.DeclareUnit("a.service", false, false)
 			m.SetUnit("a.service", "failed")
 		}), Changes: []string{"active: failed → active"}, Stays: []string{"unit a.service"}},
 	{Name: "unit that is activating", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
-		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
+		Machine: resourcetest.OnMachine(func(m *hosttest.Machine) {
 			m.DeclareUnit("a.service", false, true)
 			m.SetUnit("a.service", "activating")
 		}), Changes: []string{"active: activating → active"}, Stays: []string{"unit a.service"}},
 	{Name: "unit that should be off", Resource: systemd.Unit{Name: "a.service"},
-		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareUnit("a.service", true, true) }),
+		Machine: resourcetest.OnMachine(func(m *hosttest.Machine) { m.DeclareUnit("a.service", true, true) }),
 		Changes: []string{"active: active → inactive", "enabled: enabled → disabled"}},
 	{Name: "unit that should be masked", Resource: systemd.Unit{Name: "a.service", Masked: true},
-		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareUnit("a.service", true, true) }),
+		Machine: resourcetest.OnMachine(func(m *hosttest.Machine) { m.DeclareUnit("a.service", true, true) }),
 		Changes: []string{"masked: no → yes", "active: active → inactive"}},
 	{Name: "unit that is masked", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
 		Changes: []string{"masked: yes → no", "active: inactive → active", "enabled: masked → enabled"},
-		Machine: func(t *testing.T, m *fake.Machine, env *resource.Env) {
+		Machine: func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 			m.DeclareUnit("a.service", false, false)
 			if err := env.Systemd.Mask(t.Context(), "a.service"); err != nil {
 				t.Fatal(err)
@@ -45,7 +45,7 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "unit whose file changed", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
 		Changes: []string{"daemon-reload (the unit file changed since systemd loaded it)"},
 		Machine: resourcetest.All(resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText),
-			func(t *testing.T, m *fake.Machine, env *resource.Env) {
+			func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 				if err := errors.Join(env.Systemd.Enable(t.Context(), "a.service"), env.Systemd.Start(t.Context(),
 					"a.service")); err != nil {
 					t.Fatal(err)

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 func TestUnitStopped(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	u := systemd.UnitStopped{Name: "a.service"}
 	changes := func() []resource.Change {

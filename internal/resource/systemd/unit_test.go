@@ -11,13 +11,13 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 func TestUnitRestarts(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	file := resource.ID{Kind: "file", Name: "/etc/a.toml"}
 	u := systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{file}}
@@ -48,7 +48,7 @@ func TestUnitRestarts(t *testing.T) {
 }
 
 func TestUnitReloads(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	config, file := resource.ID{Kind: "file", Name: "/etc/a.toml"},
 		resource.ID{Kind: "file", Name: "/etc/systemd/system/a.service"}
@@ -150,14 +150,14 @@ func TestUnitThatCannotBeEnabled(t *testing.T) {
 
 func TestUnitThatIsNotThere(t *testing.T) {
 	u := systemd.Unit{Name: "a.service", Active: true}
-	err := u.Apply(t.Context(), fake.New("m", nil).Env(nil), resource.Observed{})
+	err := u.Apply(t.Context(), hosttest.New("m", nil).Env(nil), resource.Observed{})
 	if err == nil || !strings.Contains(err.Error(), "systemd unit a.service not found") {
 		t.Errorf("got error %v", err)
 	}
 }
 
 func TestUnitActive(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	p := systemd.UnitActive{Name: "a.service"}
 	if why, err := p.Check(t.Context(), env); err == nil {
@@ -184,7 +184,7 @@ func TestUnitActive(t *testing.T) {
 // A crash-looping unit is briefly active after each restart.
 func TestUnitThatCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fake.New("m", nil)
+		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		m.DeclareUnit("a.service", true, true)
 		check := func(when, want string) {
@@ -208,7 +208,7 @@ func TestUnitThatCrashes(t *testing.T) {
 }
 
 func TestUnitWhyNot(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.DeclareUnit("kubelet.service", true, true)
 	m.SetUnit("kubelet.service", "activating", "Started kubelet.", "Error: invalid configuration: no CPUs are reserved")
@@ -224,7 +224,7 @@ func TestUnitWhyNot(t *testing.T) {
 }
 
 func TestReboot(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.DeclareModule("mod", resource.ModuleAvailable)
 	m.DeclareSysctl("a.b", "0", "mod")
@@ -249,7 +249,7 @@ func TestReboot(t *testing.T) {
 
 // Undoing a timer also resets its service and removes its timestamp file.
 func TestTimerGoes(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	const stamp = "/var/lib/systemd/timers/stamp-a.timer"
 	resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
@@ -277,7 +277,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 		"":                   "stop a.service, stop container api, stop container etcd, start a.service",
 		"stop container api": "stop a.service, stop container api, start a.service",
 	} {
-		m, runtime := fake.New("m", nil), &fake.Runtime{}
+		m, runtime := hosttest.New("m", nil), &hosttest.Runtime{}
 		env := m.Env(nil)
 		u := systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{{Kind: "file", Name: "/a"}}}
 		for _, name := range []string{"api", "etcd"} {
@@ -313,7 +313,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 }
 
 func TestUnitPausesAnother(t *testing.T) {
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	u := systemd.Unit{Name: "a.service", Active: true, Pauses: "b.service"}
 	for _, each := range []systemd.Unit{u, {Name: "b.service", Active: true}} {
@@ -342,7 +342,7 @@ func TestUnitPausesAnother(t *testing.T) {
 // The package of a unit that was originally running may have been removed since.
 func TestUndoWithoutAFile(t *testing.T) {
 	const file = "/etc/systemd/system/a.service"
-	m := fake.New("m", nil)
+	m := hosttest.New("m", nil)
 	env, u := m.Env(nil), systemd.Unit{Name: "a.service", Active: true, Enabled: true}
 	resourcetest.Write(file, resourcetest.UnitText)(t, m, env)
 	if err := resource.Ensure(t.Context(), env, u); err != nil {

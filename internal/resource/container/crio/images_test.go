@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
 func TestImagesDiffer(t *testing.T) {
@@ -18,7 +18,7 @@ func TestImagesDiffer(t *testing.T) {
 		{"other content", "r/a:1", `"manifest": "OTHER", "manifest-OTHER": "OTHER"`, resource.ShortDigest(other)},
 		{"unfinished", "localhost/crio-import:0", `"manifest": "OURS", "manifest-OURS": "OURS"`, "absent"},
 	} {
-		env := fake.New("m", &fake.Contents{}).Env(nil)
+		env := hosttest.New("m", &hosttest.Contents{}).Env(nil)
 		list := strings.NewReplacer("OURS", ours, "OTHER", other).
 			Replace(`[{"names": ["` + c.held + `"], "big-data-digests": {` + c.data + `}}]`)
 		if err := env.Files.Write("/r/overlay-images/images.json", resource.Attributes{Mode: 0o600},

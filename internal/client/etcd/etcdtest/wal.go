@@ -1,4 +1,4 @@
-package fake
+package etcdtest
 
 import (
 	"encoding/binary"

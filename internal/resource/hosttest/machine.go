@@ -1,7 +1,7 @@
-// Package fake provides an in-memory machine for tests, with files, systemd, a kernel and programs on which resources
+// Package hosttest provides an in-memory machine for tests, with files, systemd, a kernel and programs on which resources
 // act as on a real host. Thousands of machines fit in one process. A machine outlives its agents, so the next agent
 // finds what a killed one left behind. The package knows nothing about clusters or agents.
-package fake
+package hosttest
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package fake
+package kubetest
 
 import (
 	"encoding/json"
