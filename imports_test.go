@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"internal/component/*", "internal/component/addon/*"},
 	{"internal/component"},
 	{"internal/engine/run", "internal/host/renewal"},
-	{"internal/host/agent"},
+	{"internal/client/agent"},
 	{"internal/engine/plan", "internal/resource/staticpod"},
 	{"internal/resource"},
 	{"internal/host/backup", "internal/host/registry"},
@@ -111,7 +111,7 @@ func TestUpwardSeesEveryWrongArrow(t *testing.T) {
 		{"internal/component/etcd", "internal/component/kubelet", true},
 		{"internal/component/etcd", "internal/component/addon/metrics", true},
 		{"internal/component/addon/metrics", "internal/component/addon/dashboard", true},
-		{"internal/host/agent", "internal/engine/run", true},
+		{"internal/client/agent", "internal/engine/run", true},
 		{"internal/helpers", "api/v1alpha1", true}, // not in the table
 		{"internal/cli", "internal/util", true},
 	} {

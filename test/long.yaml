@@ -22,10 +22,10 @@ setups:
 # Names for sets of paths, for use in covers.
 areas:
   all: [api, cmd, internal, distro, go.mod]
-  engine: [internal/engine/run, internal/engine/plan, internal/host/agent, internal/converge, internal/cluster/timing]
+  engine: [internal/engine/run, internal/engine/plan, internal/client/agent, internal/converge, internal/cluster/timing]
   bundle: [internal/bundle, distro]
   hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
-    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/host/agent]
+    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/client/agent]
   nodes: [internal/component/kubelet, internal/component/node, internal/component/leave, internal/resource/kubeapi,
     internal/client/kube]
   etcd: [internal/component/etcd, internal/component/controlplane, internal/resource/etcdmember,
@@ -96,7 +96,7 @@ tests:
   - name: TestAuthorize
     covers: [internal/client/ssh, test/e2e/authorize_test.go]
   - name: TestLaunch
-    covers: [internal/client/ssh, internal/host/agent, test/e2e/launch_test.go]
+    covers: [internal/client/ssh, internal/client/agent, test/e2e/launch_test.go]
   - name: TestPackagesReplace
     needs: [bundles]
     covers: [internal/resource/ospackage, internal/component/timesync, test/e2e/packages_test.go]

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/client/agent"
 )
 
 // OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server

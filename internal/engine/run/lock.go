@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/agent"
+	"github.com/kubewright/kubewright/internal/client/agent"
 )
 
 // LockHost is a host that can be locked. It is implemented by agent.Client.
