@@ -1,5 +1,5 @@
 // The linters, apart from the program's own requirements.
-module github.com/kubewright/kubewright/tools
+module github.com/kubewright/kubewright/tools/lint
 
 go 1.26.8
 
