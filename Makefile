@@ -55,11 +55,11 @@ bundles: bundle-packages build ## build the bundles that tests use, if they chan
 demo: demo-packages build ## bring up a highly available cluster on five local machines, and use it
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w" -o bin/testserver ./test/testserver
 	bin/kubewright bundle build
-	@./demo.sh
+	@hack/demo.sh
 
 .PHONY: test
 test: test-packages build lint bundles ## run the tests that every change must pass (root)
-	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long .
+	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long ./test/repository ./tools/...
 	$(GOENV) $(GO) test ./internal/converge -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 	@for m in $(OWN_MODULES); do $(GO) test -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) test -count=1 -timeout $(E2E_TIMEOUT) $(E2E_FLAGS) ./test/e2e -run '^(TestApply|TestCluster)$$'
@@ -87,7 +87,7 @@ bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines
 
 .PHONY: pictures
 pictures: build ## draw docs/pictures/{plan,apply,status}.svg again, of what they show of a running cluster: make pictures CLUSTER=DIR/cluster.yaml applies it
-	@./pictures.sh "$(CLUSTER)"
+	@tools/pictures/pictures.sh "$(CLUSTER)"
 
 .PHONY: lint
 lint: ## formatting, vet and linters
@@ -100,20 +100,20 @@ lint: ## formatting, vet and linters
 
 .PHONY: machine-packages
 machine-packages:
-	@./install-packages.sh $(MACHINE_PACKAGES)
+	@hack/install-packages.sh $(MACHINE_PACKAGES)
 
 .PHONY: bundle-packages
 bundle-packages:
-	@./install-packages.sh $(BUNDLE_PACKAGES)
+	@hack/install-packages.sh $(BUNDLE_PACKAGES)
 
 .PHONY: test-packages
 test-packages:
-	@./install-packages.sh $(MACHINE_PACKAGES) $(BUNDLE_PACKAGES) $(TEST_PACKAGES)
+	@hack/install-packages.sh $(MACHINE_PACKAGES) $(BUNDLE_PACKAGES) $(TEST_PACKAGES)
 
 .PHONY: demo-packages
 demo-packages:
-	@./install-packages.sh $(MACHINE_PACKAGES) $(BUNDLE_PACKAGES) $(DEMO_PACKAGES)
+	@hack/install-packages.sh $(MACHINE_PACKAGES) $(BUNDLE_PACKAGES) $(DEMO_PACKAGES)
 
 .PHONY: bench-packages
 bench-packages:
-	@./install-packages.sh $(MACHINE_PACKAGES) $(BENCH_PACKAGES)
+	@hack/install-packages.sh $(MACHINE_PACKAGES) $(BENCH_PACKAGES)

@@ -17,7 +17,7 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles && bin/kubewright bundle build --kubernetes v1.36.8
   oldest: make bundles && for v in v1.36.8 v1.35.12; do bin/kubewright bundle build --kubernetes $v; done
-  qemu: ./install-packages.sh musl-tools qemu-system-x86
+  qemu: hack/install-packages.sh musl-tools qemu-system-x86
 
 # Names for sets of paths, for use in covers.
 areas:
@@ -48,7 +48,7 @@ areas:
 tests:
   # Without machines
   - name: race
-    run: go test -race -count=3 -timeout 60m ./api/... ./cmd/... ./internal/... .
+    run: go test -race -count=3 -timeout 60m ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
     covers: [all]
   - name: simulation
     run: go test -count=1 -timeout 60m -run 'TestSimulation|TestUpgradeOfFleets' ./internal/converge -fleets=10000 -upgrades=10000
@@ -57,18 +57,18 @@ tests:
     run: go test -count=1 -timeout 60m -run TestFailures ./internal/converge -exhaustive
     covers: [engine, internal/component]
   - name: fuzz
-    run: test/fuzz.sh 1m
-    covers: [all, test/fuzz.sh]
+    run: hack/fuzz.sh 1m
+    covers: [all, hack/fuzz.sh, tools/pictures]
   - name: calico-release
     run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
     needs: [calico]
     covers: [network]
   - name: reencryption
-    run: test/with-programs.sh ./internal/resource/kubeapi -run TestRewritten
+    run: hack/with-programs.sh ./internal/resource/kubeapi -run TestRewritten
     needs: [bundles]
     covers: [internal/resource/kubeapi]
   - name: registry-programs
-    run: test/with-programs.sh -race ./internal/host/registry
+    run: hack/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]
     covers: [registry]
 
@@ -349,7 +349,7 @@ tests:
     realTimes: true
   - name: TestDemo
     needs: [bundles]
-    covers: [all, demo.sh, test/e2e/demo_test.go]
+    covers: [all, hack/demo.sh, test/e2e/demo_test.go]
     realTimes: true
 
   # Virtual machines

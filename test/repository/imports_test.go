@@ -1,4 +1,4 @@
-package kubewright_test
+package repository
 
 import (
 	"fmt"
@@ -78,7 +78,7 @@ func upward(imports [][2]string) []string {
 
 func TestImportsPointDown(t *testing.T) {
 	out, err := exec.Command("go", "list", "-f",
-		`{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .TestImports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .XTestImports}}{{$p}} {{.}}{{"\n"}}{{end}}`, "./...").Output()
+		`{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .TestImports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .XTestImports}}{{$p}} {{.}}{{"\n"}}{{end}}`, module+"...").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

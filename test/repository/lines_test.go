@@ -1,10 +1,8 @@
-package kubewright_test
+package repository
 
 import (
 	"go/scanner"
 	"go/token"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -14,20 +12,8 @@ const columns = 120
 
 // TestLinesEnd checks the length of lines. Lines with a long string are exempt, so that messages stay searchable.
 func TestLinesEnd(t *testing.T) {
-	out, err := exec.Command("git", "ls-files", "*.go", ":!distro", ":!*/testdata/*",
-		":!internal/bundle/own/*/*").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := strings.Fields(string(out))
-	if len(files) < 100 {
-		t.Fatalf("there are only %d files", len(files))
-	}
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, file := range trackedFiles(t, "*.go", ":!distro", ":!*/testdata/*", ":!internal/bundle/own/*/*") {
+		b := readFile(t, file)
 		strung := linesOfStrings(b)
 		for i, line := range strings.Split(string(b), "\n") {
 			if n := len([]rune(line)) + 3*strings.Count(line, "\t"); n > columns && !strung[i+1] {

@@ -1,7 +1,6 @@
-package kubewright_test
+package repository
 
 import (
-	"os"
 	"testing"
 
 	"golang.org/x/mod/modfile"
@@ -24,11 +23,7 @@ func TestUpstreamVersions(t *testing.T) {
 // moduleVersions returns the version of each module that a go.mod builds with.
 func moduleVersions(t *testing.T, path string) map[string]string {
 	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file, err := modfile.Parse(path, b, nil)
+	file, err := modfile.Parse(path, readFile(t, path), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,6 @@
-package kubewright_test
+package repository
 
 import (
-	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,22 +17,10 @@ func TestWords(t *testing.T) {
 		regexp.MustCompile(`\banew\b`):                             `write "again"`,
 	}
 	// The excluded folders are compiled into bundles, so any edit would change those.
-	out, err := exec.Command("git", "ls-files", "*.go", "*.md", ":!distro", ":!internal/bundle/own/*/*",
-		":!internal/bundle/build/ask").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := strings.Fields(string(out))
-	if len(files) < 100 {
-		t.Fatalf("found only %d files", len(files))
-	}
+	files := trackedFiles(t, "*.go", "*.md", ":!distro", ":!internal/bundle/own/*/*", ":!internal/bundle/build/ask")
 	comment := regexp.MustCompile(`(^\s*|\s)// .*`)
 	for _, file := range files {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i, line := range strings.Split(string(content), "\n") {
+		for i, line := range strings.Split(string(readFile(t, file)), "\n") {
 			if strings.HasSuffix(file, ".go") {
 				line = comment.FindString(line)
 			}

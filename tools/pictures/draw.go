@@ -1,5 +1,4 @@
-// Package still renders terminal output as an SVG screenshot that is readable on light and dark pages.
-package still
+package main
 
 // Shown holds the options for a terminal screenshot: its title, its size and the moment to capture.
 type Shown struct {

@@ -1,5 +1,5 @@
-// Command draw reads terminal output from standard input and writes an SVG screenshot of it to standard output. It is
-// run by "make pictures".
+// Command pictures reads terminal output from standard input and writes an SVG screenshot of it to standard output. The
+// screenshot is readable on light and dark pages. "make pictures" runs this command through pictures.sh.
 package main
 
 import (
@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"github.com/kubewright/kubewright/internal/ui/still"
 )
 
 func main() {
-	var s still.Shown
+	var s Shown
 	flag.StringVar(&s.Title, "title", "", "command line to show above the output")
 	flag.IntVar(&s.Width, "width", 100, "terminal width in columns")
 	flag.IntVar(&s.Height, "height", 40, "terminal height in rows")
@@ -29,10 +27,10 @@ func main() {
 		err = fmt.Errorf("standard input is empty")
 	}
 	if err == nil {
-		_, err = os.Stdout.Write(still.Draw(written, s))
+		_, err = os.Stdout.Write(Draw(written, s))
 	}
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "draw: %v\n", err)
+		fmt.Fprintf(os.Stderr, "pictures: %v\n", err)
 		os.Exit(1)
 	}
 }

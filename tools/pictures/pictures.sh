@@ -1,7 +1,7 @@
 #!/bin/sh
 # Records the real output of plan, apply and status on a 100-column terminal as docs/pictures/{plan,apply,status}.svg.
 #
-#   ./pictures.sh DIR/cluster.yaml
+#   tools/pictures/pictures.sh DIR/cluster.yaml
 #
 # The script applies the file to its running cluster. To get a plan with changes, edit the file first: for example, add
 # apiServer: {extraArgs: {v: "2"}}. If DIR/home exists, as it does after "make demo", host keys are read from there.
@@ -10,11 +10,11 @@
 set -eu
 file=${1:?usage: pictures.sh DIR/cluster.yaml}
 [ -f "$file" ] || { echo "file not found: $file" >&2; exit 1; }
-top=$(cd "$(dirname "$0")" && pwd)
+top=$(cd "$(dirname "$0")/../.." && pwd)
 dir=$(cd "$(dirname "$file")" && pwd)
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
-(cd "$top" && ${GO:-go} build -o "$tmp/draw" ./internal/ui/still/draw)
+(cd "$top" && ${GO:-go} build -o "$tmp/draw" ./tools/pictures)
 
 columns=100
 rows=40
