@@ -24,7 +24,7 @@ import (
 )
 
 // InventoryFile is the file in which control plane nodes record the cluster's hosts.
-const InventoryFile = Dir + "/inventory.json"
+const InventoryFile = resource.Dir + "/inventory.json"
 
 // clocks lists the unit names of time synchronisation services across distributions.
 var clocks = []string{"chrony.service", "chronyd.service", "systemd-timesyncd.service", "ntp.service", "ntpd.service",

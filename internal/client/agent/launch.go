@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Magic starts the line after which the agent's standard output carries the protocol. The line ends with the session's
@@ -19,7 +20,7 @@ const Magic = "kubewright-agent 1"
 
 // Home is the directory in which the agent binary is cached for the next run, named by its digest. It holds nothing
 // else, and a reset may remove it.
-const Home = Dir + "/agent"
+const Home = resource.Dir + "/agent"
 
 // scratch is the name prefix reserved for upload directories. It is followed by the ID of the uploading process and the
 // token.

@@ -17,11 +17,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// The files below Dir in which the agent keeps its records.
+// The files below resource.Dir in which the agent keeps its records.
 const (
-	ownedFile = Dir + "/owned.json"
-	keptDir   = Dir + "/kept"         // contents of replaced files, by digest
-	marksFile = Dir + "/pending.json" // changes whose dependent services have not been restarted yet
+	ownedFile = resource.Dir + "/owned.json"
+	keptDir   = resource.Dir + "/kept"         // contents of replaced files, by digest
+	marksFile = resource.Dir + "/pending.json" // changes whose dependent services have not been restarted yet
 )
 
 // entry records a resource that Kubewright manages on the host.
@@ -100,7 +100,7 @@ func (l *ownedList) write(file string, v any) error {
 	if err != nil {
 		return err
 	}
-	if err := l.files.Mkdir(Dir, resource.Attributes{Mode: 0o755}); err != nil {
+	if err := l.files.Mkdir(resource.Dir, resource.Attributes{Mode: 0o755}); err != nil {
 		return err
 	}
 	return l.files.Write(file, private, bytes.NewReader(b))
@@ -158,7 +158,7 @@ func remembered(o resource.Observed) resource.Observed {
 // missing returns the parent directories of file that do not exist, deepest first, followed by known.
 func (l *ownedList) missing(file string, known []string) ([]string, error) {
 	var lower []string
-	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", Dir+"/"); dir = path.Dir(dir) {
+	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", resource.Dir+"/"); dir = path.Dir(dir) {
 		_, err := l.files.Stat(dir)
 		if err == nil || slices.Contains(known, dir) {
 			break

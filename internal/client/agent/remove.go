@@ -56,8 +56,8 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 		}
 	}
 	if r.All {
-		if err := env.Files.RemoveAll(Dir); err != nil {
-			return explainError(fmt.Errorf("removing %s: %w", Dir, err))
+		if err := env.Files.RemoveAll(resource.Dir); err != nil {
+			return explainError(fmt.Errorf("removing %s: %w", resource.Dir, err))
 		}
 		a.mu.Lock()
 		a.reset = true
