@@ -12,6 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	gathering "github.com/kubewright/kubewright/internal/host/gather"
+	hostlock "github.com/kubewright/kubewright/internal/host/lock"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
@@ -40,10 +44,10 @@ func newAgent() *cobra.Command {
 			}
 			// Install the agent binary before sending the greeting, because afterwards the client may be deleting the
 			// agent's directory.
-			if err := agent.Install(c.Context(), agent.Home); err != nil {
+			if err := server.Install(c.Context(), agent.Home); err != nil {
 				fmt.Fprintln(os.Stderr, "Warning:", err)
 			}
-			if _, err := fmt.Fprintf(stream, "\n%s %s\n", agent.Magic, args[0]); err != nil {
+			if _, err := fmt.Fprintf(stream, "\n%s %s\n", protocol.Magic, args[0]); err != nil {
 				return err
 			}
 			machine, err := local.New("/")
@@ -51,8 +55,8 @@ func newAgent() *cobra.Command {
 				return err
 			}
 			defer func() { _ = machine.Close() }()
-			return agent.Serve(c.Context(), stream, agent.ServeOptions{Env: *machine.Env(), Facts: agent.Gather,
-				Lock: agent.FileLock{}})
+			return server.Serve(c.Context(), stream, server.ServeOptions{Env: *machine.Env(), Facts: gathering.Facts,
+				Lock: hostlock.File{}})
 		},
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/local"
@@ -18,7 +18,7 @@ import (
 func newHostRenewal() *cobra.Command {
 	c := &cobra.Command{Use: "host-renewal", Hidden: true, Args: cobra.NoArgs}
 	for name, do := range map[string]func(context.Context, *resource.Env) error{
-		"run": func(ctx context.Context, env *resource.Env) error { return renewal.Run(ctx, env, agent.FileLock{}) },
+		"run": func(ctx context.Context, env *resource.Env) error { return renewal.Run(ctx, env, lock.File{}) },
 		"sign": func(_ context.Context, env *resource.Env) error {
 			conn, err := net.FileConn(os.Stdin)
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -54,17 +55,17 @@ func (e *LostError) Unwrap() error { return e.Err }
 type Client struct {
 	host  string
 	grpc  *grpc.ClientConn
-	conn  *conn
+	conn  *protocol.Conn
 	blobs Blobs
 	keys  Keys
 
 	ctx        context.Context // canceled when the session ends
 	stop       context.CancelCauseFunc
 	goroutines sync.WaitGroup
-	up         chan sessionUp
-	answers    chan sessionDown // replies to lock and unlock requests
-	asking     chan struct{}    // semaphore: one lock request at a time
-	asked      int              // number of lock requests so far
+	up         chan protocol.SessionUp
+	answers    chan protocol.SessionDown // replies to lock and unlock requests
+	asking     chan struct{}             // semaphore: one lock request at a time
+	asked      int                       // number of lock requests so far
 }
 
 // writeBuffer is the size of a write to the stream, in bytes: two of the largest packets that golang.org/x/crypto/ssh
@@ -74,8 +75,8 @@ const writeBuffer = 64 << 10
 // Connect starts a session with the agent at the other end of stream, and takes ownership of the stream. Close ends
 // both. The argument keys may be nil if no resource needs certificates or secrets.
 func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs Blobs, keys Keys) (*Client, error) {
-	c := &Client{host: host, conn: newConn(stream), blobs: blobs, keys: keys, up: make(chan sessionUp),
-		answers: make(chan sessionDown, 1), asking: make(chan struct{}, 1)}
+	c := &Client{host: host, conn: protocol.NewConn(stream), blobs: blobs, keys: keys,
+		up: make(chan protocol.SessionUp), answers: make(chan protocol.SessionDown, 1), asking: make(chan struct{}, 1)}
 	// The session outlives the caller's context; Close ends it.
 	c.ctx, c.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	var used atomic.Bool
@@ -88,8 +89,8 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 			}
 			return c.conn, nil
 		}),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(maxMessage),
-			grpc.MaxCallSendMsgSize(maxMessage)),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(protocol.Codec{}), grpc.MaxCallRecvMsgSize(protocol.MaxMessage),
+			grpc.MaxCallSendMsgSize(protocol.MaxMessage)),
 		// With thousands of hosts, buffers must be allocated only while in use. Each full write buffer becomes SSH
 		// packets, and the number of packets determines the cost of sending.
 		grpc.WithReadBufferSize(0), grpc.WithWriteBufferSize(writeBuffer),
@@ -99,7 +100,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 		return nil, errors.Join(err, stream.Close())
 	}
 	session, err := c.grpc.NewStream(c.ctx, &grpc.StreamDesc{StreamName: "Session", ServerStreams: true,
-		ClientStreams: true}, "/"+service+"/Session")
+		ClientStreams: true}, methodPath("Session"))
 	if err != nil {
 		c.Close()
 		return nil, c.explain(err)
@@ -108,7 +109,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	c.goroutines.Go(func() { c.receiveLoop(session) })
 	c.goroutines.Go(func() {
 		select {
-		case <-c.conn.closed:
+		case <-c.conn.Closed:
 			c.stop(errConnClosed)
 		case <-c.ctx.Done():
 		}
@@ -118,23 +119,23 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 
 // sendLoop sends session messages and heartbeats to the agent.
 func (c *Client) sendLoop(session grpc.ClientStream) {
-	tick := time.NewTicker(BeatEvery)
+	tick := time.NewTicker(protocol.BeatEvery)
 	defer tick.Stop()
-	say := func(m sessionUp) bool {
+	say := func(m protocol.SessionUp) bool {
 		err := session.SendMsg(&m)
 		if err != nil {
 			c.stop(err)
 		}
 		return err == nil
 	}
-	for ok := say(sessionUp{}); ok; {
+	for ok := say(protocol.SessionUp{}); ok; {
 		select {
 		case <-c.ctx.Done():
 			return
 		case m := <-c.up:
 			ok = say(m)
 		case <-tick.C:
-			ok = say(sessionUp{})
+			ok = say(protocol.SessionUp{})
 		}
 	}
 }
@@ -142,7 +143,7 @@ func (c *Client) sendLoop(session grpc.ClientStream) {
 // receiveLoop receives the agent's replies and its requests for blobs, certificates and secrets.
 func (c *Client) receiveLoop(session grpc.ClientStream) {
 	for {
-		var m sessionDown
+		var m protocol.SessionDown
 		if err := session.RecvMsg(&m); err != nil {
 			c.stop(err)
 			return
@@ -164,14 +165,11 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 	}
 }
 
-// pieceSize is the size of a blob chunk in bytes. It matches a size class of gRPC's buffer pool.
-const pieceSize = 32 << 10
-
 // supply sends a blob that the agent requested. An error reading the blob is sent to the agent, and comes back as the
 // step's error.
 func (c *Client) supply(digest string, number int) {
-	ctx := metadata.AppendToOutgoingContext(c.ctx, numberKey, strconv.Itoa(number))
-	put, sendErr := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Put", ClientStreams: true}, "/"+service+"/Put")
+	ctx := metadata.AppendToOutgoingContext(c.ctx, protocol.NumberKey, strconv.Itoa(number))
+	put, sendErr := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Put", ClientStreams: true}, methodPath("Put"))
 	if sendErr != nil {
 		c.stop(sendErr) // otherwise the agent would wait for the blob forever
 		return
@@ -183,27 +181,27 @@ func (c *Client) supply(digest string, number int) {
 	for err == nil {
 		// gRPC keeps the buffer until it is sent, and then returns it to the pool.
 		pool := mem.DefaultBufferPool()
-		piece := pool.Get(pieceSize)
+		piece := pool.Get(protocol.PieceSize)
 		var n int
 		n, err = io.ReadFull(r, *piece)
 		*piece = (*piece)[:n]
 		if n > 0 {
-			if put.SendMsg(&chunk{data: piece, pool: pool}) != nil {
+			if put.SendMsg(&protocol.Chunk{Data: piece, Pool: pool}) != nil {
 				break // the agent stopped reading; the call that needed the blob reports why
 			}
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		_ = put.SendMsg(&chunk{failed: err.Error()}) // if this fails, the agent is no longer waiting
+		_ = put.SendMsg(&protocol.Chunk{Failed: err.Error()}) // if this fails, the agent is no longer waiting
 	}
 	// The agent detects a truncated blob by its digest.
 	_ = put.CloseSend()
-	_ = put.RecvMsg(&putReply{})
+	_ = put.RecvMsg(&protocol.PutReply{})
 }
 
 // give answers the agent's request for a certificate or secret. An error comes back as the step's error.
-func (c *Client) give(a keyRequest) {
-	g := keyReply{Number: a.Number}
+func (c *Client) give(a protocol.KeyRequest) {
+	g := protocol.KeyReply{Number: a.Number}
 	var err error
 	switch {
 	case c.keys == nil:
@@ -214,10 +212,10 @@ func (c *Client) give(a keyRequest) {
 		g.Content, err = c.keys.Sign(c.ctx, c.host, a.Of, a.Request)
 	}
 	if err != nil {
-		g = keyReply{Number: a.Number, Failed: err.Error()}
+		g = protocol.KeyReply{Number: a.Number, Failed: err.Error()}
 	}
 	select {
-	case c.up <- sessionUp{Given: &g}:
+	case c.up <- protocol.SessionUp{Given: &g}:
 	case <-c.ctx.Done():
 	}
 }
@@ -269,6 +267,9 @@ func (c *Client) explain(err error) error {
 	return errors.New(s.Message())
 }
 
+// methodPath returns the full gRPC name of a call.
+func methodPath(name string) string { return "/" + protocol.ServiceName + "/" + name }
+
 // answerTime is the timeout for a call with a single reply. A lost connection is detected separately; this timeout
 // catches operations that hang on the host.
 const answerTime = 3 * time.Minute
@@ -276,7 +277,7 @@ const answerTime = 3 * time.Minute
 func (c *Client) call(ctx context.Context, method string, request, reply any) error {
 	within, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	err := c.explain(c.grpc.Invoke(within, "/"+service+"/"+method, request, reply))
+	err := c.explain(c.grpc.Invoke(within, methodPath(method), request, reply))
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return fmt.Errorf(
 			"%s: the agent did not answer within %s. A disk, a network file system or systemd may be hanging: "+
@@ -287,9 +288,9 @@ func (c *Client) call(ctx context.Context, method string, request, reply any) er
 
 // Hello returns the facts of the host.
 func (c *Client) Hello(ctx context.Context) (facts.Host, error) {
-	var r helloReply
+	var r protocol.HelloReply
 	asked := time.Now()
-	if err := c.call(ctx, "Hello", &helloRequest{}, &r); err != nil {
+	if err := c.call(ctx, "Hello", &protocol.HelloRequest{}, &r); err != nil {
 		return facts.Host{}, err
 	}
 	answered := time.Now()
@@ -308,7 +309,7 @@ func clockOffset(machine, answered time.Time, took, byClock time.Duration) (offs
 
 // Lock acquires the host's lock. If another run holds it, Lock returns that holder.
 func (c *Client) Lock(ctx context.Context, h Holder) (busy *Holder, err error) {
-	m, err := c.request(ctx, sessionUp{Lock: &h})
+	m, err := c.request(ctx, protocol.SessionUp{Lock: &h})
 	switch {
 	case err != nil:
 		return nil, err
@@ -320,7 +321,7 @@ func (c *Client) Lock(ctx context.Context, h Holder) (busy *Holder, err error) {
 
 // Unlock releases the host's lock.
 func (c *Client) Unlock(ctx context.Context) error {
-	_, err := c.request(ctx, sessionUp{Unlock: true})
+	_, err := c.request(ctx, protocol.SessionUp{Unlock: true})
 	return err
 }
 
@@ -328,16 +329,16 @@ func (c *Client) Unlock(ctx context.Context) error {
 // context.Canceled.
 func (c *Client) Finish() {
 	select {
-	case c.up <- sessionUp{Finish: true}:
+	case c.up <- protocol.SessionUp{Finish: true}:
 	case <-c.ctx.Done():
 	}
 }
 
-func (c *Client) request(ctx context.Context, m sessionUp) (sessionDown, error) {
+func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.SessionDown, error) {
 	select {
 	case c.asking <- struct{}{}:
 	case <-ctx.Done():
-		return sessionDown{}, ctx.Err()
+		return protocol.SessionDown{}, ctx.Err()
 	}
 	defer func() { <-c.asking }()
 	c.asked++ // guarded by c.asking
@@ -345,9 +346,9 @@ func (c *Client) request(ctx context.Context, m sessionUp) (sessionDown, error) 
 	select {
 	case c.up <- m:
 	case <-ctx.Done():
-		return sessionDown{}, ctx.Err()
+		return protocol.SessionDown{}, ctx.Err()
 	case <-c.ctx.Done():
-		return sessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
+		return protocol.SessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
 	}
 	for {
 		select {
@@ -356,9 +357,9 @@ func (c *Client) request(ctx context.Context, m sessionUp) (sessionDown, error) 
 				return a, nil
 			} // otherwise it is a late reply to an abandoned request
 		case <-ctx.Done():
-			return sessionDown{}, ctx.Err()
+			return protocol.SessionDown{}, ctx.Err()
 		case <-c.ctx.Done():
-			return sessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
+			return protocol.SessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
 		}
 	}
 }
@@ -366,7 +367,7 @@ func (c *Client) request(ctx context.Context, m sessionUp) (sessionDown, error) 
 // Observe returns how the host differs from the desired state in steps. The steps must be complete, because every other
 // resource that Kubewright installed is reported as orphaned.
 func (c *Client) Observe(ctx context.Context, steps []plan.Step) (plan.Observation, error) {
-	var request observeRequest
+	var request protocol.ObserveRequest
 	for _, s := range steps {
 		spec, err := encodeStep(s)
 		if err != nil {
@@ -374,13 +375,13 @@ func (c *Client) Observe(ctx context.Context, steps []plan.Step) (plan.Observati
 		}
 		request.Steps = append(request.Steps, spec)
 	}
-	var r observeReply
+	var r protocol.ObserveReply
 	err := c.call(ctx, "Observe", &request, &r)
 	return r.Observation, err
 }
 
-func encodeStep(s plan.Step) (stepSpec, error) {
-	spec := stepSpec{Name: s.Name}
+func encodeStep(s plan.Step) (protocol.StepSpec, error) {
+	spec := protocol.StepSpec{Name: s.Name}
 	for _, r := range s.Resources {
 		e, err := resource.Encode(r)
 		if err != nil {
@@ -412,8 +413,8 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string
 	if err != nil {
 		return nil, err
 	}
-	var r checkReply
-	if err := c.call(ctx, "Check", &checkRequest{encoded}, &r); err != nil {
+	var r protocol.CheckReply
+	if err := c.call(ctx, "Check", &protocol.CheckRequest{Probes: encoded}, &r); err != nil {
 		return nil, err
 	}
 	for _, id := range r.Hopeless {
@@ -424,7 +425,7 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string
 
 // Look collects the given reports. It changes nothing.
 func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.Found, error) {
-	var request lookRequest
+	var request protocol.LookRequest
 	for _, r := range reports {
 		e, err := resource.EncodeReport(r)
 		if err != nil {
@@ -432,30 +433,30 @@ func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.
 		}
 		request.Reports = append(request.Reports, e)
 	}
-	var r lookReply
+	var r protocol.LookReply
 	err := c.call(ctx, "Look", &request, &r)
 	return r.Found, err
 }
 
 // Certify asks the Kubernetes API to sign a user certificate, using the credentials on the host. It returns PEM.
 func (c *Client) Certify(ctx context.Context, u kubeapi.UserCertificate) ([]byte, error) {
-	var r certifyReply
-	err := c.call(ctx, "Certify", &certifyRequest{u}, &r)
+	var r protocol.CertifyReply
+	err := c.call(ctx, "Certify", &protocol.CertifyRequest{Certificate: u}, &r)
 	return r.Certificate, err
 }
 
 // Join creates a bootstrap token in the Kubernetes API, using the credentials on the host.
 func (c *Client) Join(ctx context.Context, t kubeapi.JoinToken) (kubeapi.MadeToken, error) {
-	var r joinReply
-	err := c.call(ctx, "Join", &joinRequest{t}, &r)
+	var r protocol.JoinReply
+	err := c.call(ctx, "Join", &protocol.JoinRequest{Token: t}, &r)
 	return r.Made, err
 }
 
 // Shared returns the files that control plane nodes share, including keys, by path. The caller must hold the host's
 // lock.
 func (c *Client) Shared(ctx context.Context) (map[string][]byte, error) {
-	var r sharedReply
-	err := c.call(ctx, "Shared", &sharedRequest{}, &r)
+	var r protocol.SharedReply
+	err := c.call(ctx, "Shared", &protocol.SharedRequest{}, &r)
 	return r.Files, err
 }
 
@@ -465,24 +466,24 @@ func (c *Client) Apply(ctx context.Context, s plan.Step, progress func(Progress)
 	if err != nil {
 		return err
 	}
-	return c.stream(ctx, "Apply", &applyRequest{spec}, progress)
+	return c.stream(ctx, "Apply", &protocol.ApplyRequest{Step: spec}, progress)
 }
 
 // Remove undoes resources that Kubewright installed, in the given order.
 func (c *Client) Remove(ctx context.Context, ids []resource.ID, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &removeRequest{Resources: ids}, progress)
+	return c.stream(ctx, "Remove", &protocol.RemoveRequest{Resources: ids}, progress)
 }
 
 // ResetWithData is like Reset, but also deletes etcd data that was not released. It serves "kubewright reset", which
 // checks membership itself and must be able to destroy a cluster.
 func (c *Client) ResetWithData(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &removeRequest{All: true, EtcdData: true}, progress)
+	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true, EtcdData: true}, progress)
 }
 
 // Reset removes everything that Kubewright installed or recorded on the host, except etcd data that
 // etcdmember.Retired has not released.
 func (c *Client) Reset(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &removeRequest{All: true}, progress)
+	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true}, progress)
 }
 
 func (c *Client) stream(ctx context.Context, method string, request any, progress func(Progress)) error {
@@ -500,7 +501,7 @@ func (c *Client) stream(ctx context.Context, method string, request any, progres
 func receive(ctx context.Context, c *Client, method string, request any, next func(grpc.ClientStream) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: method, ServerStreams: true}, "/"+service+"/"+method)
+	s, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: method, ServerStreams: true}, methodPath(method))
 	if err != nil {
 		return c.explain(err)
 	}
@@ -517,3 +518,6 @@ func receive(ctx context.Context, c *Client, method string, request any, next fu
 		}
 	}
 }
+
+// errConnClosed reports that the connection has ended. A client has only one, so it cannot reconnect.
+var errConnClosed = errors.New("the connection to the agent is closed")

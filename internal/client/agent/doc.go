@@ -1,6 +1,3 @@
-// Package agent implements the short-lived process that runs on a host, and its client. The process lasts for one
-// session, communicates over its standard input and output, opens no listening socket and leaves nothing running. It
-// observes and applies the resources that it receives, and records on the host what it installed. It does not know
-// about other hosts or the order of steps. The client works over any io.ReadWriteCloser; Launch provides one from an
-// SSH connection.
+// Package agent starts agents on hosts and is their client. The client works over any io.ReadWriteCloser; Launch
+// provides one from an SSH connection. The agent itself is in internal/host/server.
 package agent

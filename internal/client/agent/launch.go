@@ -10,21 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/client/ssh"
-	"github.com/kubewright/kubewright/internal/resource"
 )
-
-// Magic starts the line after which the agent's standard output carries the protocol. The line ends with the session's
-// random token, so other output from the host cannot be mistaken for it.
-const Magic = "kubewright-agent 1"
-
-// Home is the directory in which the agent binary is cached for the next run, named by its digest. It holds nothing
-// else, and a reset may remove it.
-const Home = resource.Dir + "/agent"
-
-// scratch is the name prefix reserved for upload directories. It is followed by the ID of the uploading process and the
-// token.
-const scratch = ".kubewright-agent-"
 
 // LaunchOptions configures how an agent is started.
 type LaunchOptions struct {
@@ -54,7 +42,7 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 		o.Patience = 30 * time.Second
 	}
 	if o.home == "" {
-		o.home = Home
+		o.home = protocol.Home
 	}
 	if o.self == "" {
 		o.self = "/proc/self/status"
@@ -142,7 +130,7 @@ func newToken() string {
 	return hex.EncodeToString(b)
 }
 
-func magicLine(token string) string { return Magic + " " + token }
+func magicLine(token string) string { return protocol.Magic + " " + token }
 
 // promptFor returns the password prompt for sudo. The command that starts sudo does not contain it literally, so a
 // login shell that echoes commands is not mistaken for sudo.
@@ -174,7 +162,7 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 		size/uploadPart, uploadPart, size%uploadPart, unpack, cut)
 	return "/bin/sh -c '" + head + strings.Join([]string{
 		"umask 077",
-		"d=" + host.dir + "/" + scratch + "$$-$t",
+		"d=" + host.dir + "/" + protocol.UploadPrefix + "$$-$t",
 		"mkdir $d || exit 1",
 		`trap "rm -rf $d" 0; trap "exit 1" 1 2 13 15`,
 		"echo; echo $t ready",

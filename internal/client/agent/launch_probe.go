@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
@@ -39,7 +40,7 @@ type refusedDir struct {
 func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (probed, *Stream, error) {
 	// The script is sent on standard input, because login shells differ in how they quote multiple lines.
 	token := newToken()
-	v, err := converse(ctx, c, "/bin/sh -s "+scratch, token, o)
+	v, err := converse(ctx, c, "/bin/sh -s "+protocol.UploadPrefix, token, o)
 	if err != nil {
 		return probed{}, nil, err
 	}

@@ -24,6 +24,7 @@ import (
 
 	xssh "golang.org/x/crypto/ssh"
 
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 )
 
@@ -120,7 +121,8 @@ func newHost(t *testing.T, more ...string) *host {
 		served.Wait()
 		for _, token := range h.tokens {
 			for _, dir := range []string{"/var/tmp", "/tmp", h.dir, "/dev/shm"} {
-				if left, err := filepath.Glob(dir + "/" + scratch + "*-" + token); err != nil || len(left) > 0 {
+				left, err := filepath.Glob(dir + "/" + protocol.UploadPrefix + "*-" + token)
+				if err != nil || len(left) > 0 {
 					t.Errorf("left behind: %v, %v", left, err)
 				}
 			}
@@ -190,7 +192,7 @@ const (
 )
 
 // agentEchoes is a fake agent that echoes its input.
-const agentEchoes = `echo hello >&2; echo; echo "` + Magic + ` $2"; exec cat`
+const agentEchoes = `echo hello >&2; echo; echo "` + protocol.Magic + ` $2"; exec cat`
 
 // program returns a script as the Binary to upload.
 func (h *host) program(content string) *Binary {
@@ -338,8 +340,9 @@ func TestLaunchFails(t *testing.T) {
 		"nologin": {shell: "echo This account is currently not available.; exit 1", reason: NoShell,
 			says: "account is currently not available. Log in"},
 		"a shell that waits": {shell: "exec sleep 5", reason: NoShell, says: "there was no output for 2s"},
-		"a terminal":         {sudo: sudoFree, program: `printf "\n` + Magic + ` $2\r\n"; exec cat`, reason: Terminal},
-		"another token": {sudo: sudoFree, program: `echo "` + Magic + ` 0123"`, reason: NotStarted,
+		"a terminal": {sudo: sudoFree, program: `printf "\n` + protocol.Magic + ` $2\r\n"; exec cat`,
+			reason: Terminal},
+		"another token": {sudo: sudoFree, program: `echo "` + protocol.Magic + ` 0123"`, reason: NotStarted,
 			says: "exit code 0"},
 		"sudo asks for a code": {sudo: `printf "Verification code: " >&2; read -r code`, reason: NotStarted,
 			says: "stderr: Verification code:"},
@@ -375,7 +378,7 @@ func TestLaunchedDeaf(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.script("sudo", sudoFree)
-	s, err := h.launch(h.program(`echo; echo "`+Magic+` $2"; exec sleep 3`), nil)
+	s, err := h.launch(h.program(`echo; echo "`+protocol.Magic+` $2"; exec sleep 3`), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -412,7 +415,7 @@ func TestLaunchedCrash(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.script("sudo", sudoFree)
-	s, err := h.launch(h.program(`echo; echo "`+Magic+
+	s, err := h.launch(h.program(`echo; echo "`+protocol.Magic+
 		` $2"; printf last; i=0; while [ $i -lt 2000 ]; do echo "panic $i" >&2; i=$((i+1)); done; exit 3`), nil)
 	if err != nil {
 		t.Fatal(err)

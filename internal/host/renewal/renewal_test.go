@@ -13,8 +13,9 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
@@ -47,13 +48,13 @@ type host struct {
 	*hosttest.Machine
 	Settings
 	t      *testing.T
-	lock   agent.FileLock
+	lock   lock.File
 	leaves []resource.Resource
 }
 
 // newHost returns a fake host on which the given certificates have just been applied.
 func newHost(t *testing.T, leaves ...resource.Resource) *host {
-	h := &host{Machine: hosttest.New("m", nil), t: t, lock: agent.FileLock{Path: filepath.Join(t.TempDir(), "lock")}}
+	h := &host{Machine: hosttest.New("m", nil), t: t, lock: lock.File{Path: filepath.Join(t.TempDir(), "lock")}}
 	h.write("/proc/sys/kernel/random/boot_id", "1")
 	h.write(credential.PKIDir+"/ca.crt", string(resourcetest.Ours().Certificate))
 	h.write(etcdCA, string(resourcetest.Ours().Certificate))
@@ -187,7 +188,7 @@ func TestOnlyAgeCounts(t *testing.T) {
 
 func TestNotDuringAnApply(t *testing.T) {
 	h := controlPlane(t)
-	release, _, err := h.lock.TryLock(agent.Holder{})
+	release, _, err := h.lock.TryLock(protocol.Holder{})
 	check(t, err)
 	if err := h.runAt(2 * year); err != nil || h.upToDate() {
 		t.Errorf("during the apply: renewed %v, %v", h.upToDate(), err)

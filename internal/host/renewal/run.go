@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -20,7 +21,7 @@ const (
 
 // Run renews the certificates that are due on this host. It takes no lock if none are. It does not hold the host lock
 // while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
-func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
+func Run(ctx context.Context, env *resource.Env, machine lock.Locker) error {
 	w, err := findWork(ctx, env)
 	if err != nil || w.none() {
 		return err
@@ -45,10 +46,10 @@ func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 
 // renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
 // next run.
-func renewUnlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (
+func renewUnlessBusy(ctx context.Context, env *resource.Env, machine lock.Locker, host string) (
 	restarted bool, err error,
 ) {
-	release, busy, err := machine.TryLock(agent.Holder{Run: "renewal", Who: "a timer", From: host,
+	release, busy, err := machine.TryLock(protocol.Holder{Run: "renewal", Who: "a timer", From: host,
 		Since: env.Kernel.Now(), Doing: "renew certificates"})
 	if err != nil {
 		return false, err

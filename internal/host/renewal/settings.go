@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
+	"github.com/kubewright/kubewright/internal/host/gather"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // SettingsPath is the file on a host that holds its Settings.
-const SettingsPath = agent.RenewalFile
+const SettingsPath = gather.RenewalFile
 
 // Settings is the certificate renewal configuration of a host. It contains no secrets.
 type Settings struct {

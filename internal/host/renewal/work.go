@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -23,7 +23,7 @@ type leaf interface {
 type work struct {
 	Settings
 	leaves, readers []resource.Resource
-	restarts        agent.Restarts
+	restarts        owned.Restarts
 	due             []leaf
 	// urgent is true if renewal cannot wait for etcd to become available: half of a certificate's renewal window has
 	// passed, or a process still uses a certificate that has been replaced.
@@ -45,7 +45,7 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 	if w.readers, err = decodeAll(w.Readers, kinds.Decode); err != nil {
 		return w, err
 	}
-	if w.restarts, err = agent.OpenRestarts(env); err != nil {
+	if w.restarts, err = owned.OpenRestarts(env); err != nil {
 		return w, err
 	}
 	for _, r := range w.readers {

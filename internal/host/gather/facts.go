@@ -1,0 +1,448 @@
+package gather
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// clocks lists the unit names of time synchronisation services across distributions.
+var clocks = []string{"chrony.service", "chronyd.service", "systemd-timesyncd.service", "ntp.service", "ntpd.service",
+	"ntpsec.service", "openntpd.service", "kubewright-chrony.service"}
+
+// resolver is the unit that provides a DNS stub resolver on loopback.
+const resolver = "systemd-resolved.service"
+
+// Facts collects the facts of the host on which this process runs.
+func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
+	g := gatherer{ctx: ctx, env: env}
+	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
+	f.Identity = g.identity()
+	f.Inventory = g.inventory()
+	boot, err := owned.BootID(env)
+	g.recordError(err)
+	f.BootID = boot
+	f.Hostname, err = env.Kernel.Hostname()
+	g.recordError(err)
+	f.OS = parseOS(g.text("/etc/os-release"))
+	if f.OS.ID == "" {
+		f.OS = parseOS(g.text("/usr/lib/os-release"))
+	}
+	f.Kernel = g.text("/proc/sys/kernel/osrelease")
+	f.Memory = memory(g.text("/proc/meminfo"))
+	f.Cgroup = g.cgroup()
+	g.systemd(&f)
+	capabilities := boundingSet(g.text("/proc/1/status"))
+	f.RaisePriority = capabilities&(1<<unix.CAP_SYS_RESOURCE) != 0
+	f.SetClock = capabilities&(1<<unix.CAP_SYS_TIME) != 0
+	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
+		f.Carries = append(f.Carries, manifests)
+	}
+	if f.Identity.Cluster == "" { // this scans every open file, and cluster nodes have many
+		f.Listeners = g.listeners()
+	}
+	f.Kubernetes = g.kubernetes()
+	if f.Kubernetes.Runtime == "docker" {
+		f.Kubernetes.RuntimeRoot = f.Docker.Root
+	}
+	f.Mounts = g.mounts(f)
+	f.Ways = g.endpointServices()
+	f.Signer = g.signer()
+	f.DNSCache = g.dnsCache(f.Kubernetes)
+	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
+	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
+	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
+	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
+	f.SysctlConf = parseSysctlConf(g.settings("/etc/sysctl.conf"))
+	f.SELinux = g.selinux()
+	// the same check as containerd's pkg/apparmor
+	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
+	g.programs(&f)
+	f.Addresses, f.Interfaces, err = addresses()
+	g.recordError(err)
+	for _, dir := range []string{"/", "/var/lib"} {
+		f.Free[dir], err = env.Files.Free(dir)
+		g.recordError(err)
+	}
+	for _, dir := range append(facts.ProgramDirs(), facts.VolumesDir) {
+		if env.Measure.NoExec(dir) || g.exists(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
+			f.NoExec = append(f.NoExec, dir)
+		}
+	}
+	f.Clock = env.Kernel.Now() // read last, which makes the clock offset most accurate
+	return f, errors.Join(g.failed...)
+}
+
+// gatherer collects the facts of a host, and the errors that occur along the way.
+type gatherer struct {
+	ctx    context.Context
+	env    *resource.Env
+	failed []error
+}
+
+func (g *gatherer) recordError(err error) {
+	if err != nil {
+		g.failed = append(g.failed, err)
+	}
+}
+
+// text returns a file's content with surrounding white space trimmed, or "" if the file does not exist.
+func (g *gatherer) text(path string) string {
+	b, err := owned.ReadFile(g.env.Files, path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		g.recordError(fmt.Errorf("reading %s: %w", path, err))
+	}
+	return strings.TrimSpace(string(b))
+}
+
+func (g *gatherer) exists(path string) bool {
+	_, err := g.env.Files.Stat(path)
+	return err == nil
+}
+
+func (g *gatherer) json(path string, v any) bool {
+	s := g.text(path)
+	if s == "" {
+		return false
+	}
+	if err := json.Unmarshal([]byte(s), v); err != nil {
+		g.recordError(fmt.Errorf("cannot parse %s: %w", path, err))
+		return false
+	}
+	return true
+}
+
+func (g *gatherer) identity() facts.Identity {
+	var i facts.Identity
+	g.json(files.IdentityPath, &i)
+	i.Machine = machineName(g.text("/etc/machine-id"))
+	return i
+}
+
+// machineName derives an application-specific ID from the machine ID, like sd_id128_get_machine_app_specific(3),
+// because the machine ID itself is confidential.
+func machineName(id string) string {
+	if id == "" {
+		return ""
+	}
+	h := hmac.New(sha256.New, []byte(id))
+	h.Write([]byte("kubewright"))
+	return hex.EncodeToString(h.Sum(nil)[:16])
+}
+
+func (g *gatherer) inventory() *facts.Inventory {
+	var i facts.Inventory
+	if !g.json(protocol.InventoryFile, &i) {
+		return nil
+	}
+	return &i
+}
+
+// parseOS parses os-release(5).
+func parseOS(text string) facts.OS {
+	values := map[string]string{}
+	for line := range strings.Lines(text) {
+		k, v, ok := strings.Cut(strings.TrimSpace(line), "=")
+		if !ok || strings.HasPrefix(k, "#") {
+			continue
+		}
+		if unquoted, err := strconv.Unquote(v); err == nil {
+			v = unquoted
+		}
+		values[k] = strings.Trim(v, "'")
+	}
+	return facts.OS{ID: values["ID"], Like: strings.Fields(values["ID_LIKE"]), Version: values["VERSION_ID"],
+		Name: values["PRETTY_NAME"]}
+}
+
+// memory returns the total memory in bytes from the text of /proc/meminfo.
+func memory(text string) uint64 {
+	for line := range strings.Lines(text) {
+		if fields := strings.Fields(line); len(fields) >= 2 && fields[0] == "MemTotal:" {
+			kib, _ := strconv.ParseUint(fields[1], 10, 64)
+			return kib << 10
+		}
+	}
+	return 0
+}
+
+// boundingSet returns the capability bounding set from the text of /proc/1/status. It limits all processes on the host.
+func boundingSet(text string) uint64 {
+	for line := range strings.Lines(text) {
+		if v, ok := strings.CutPrefix(line, "CapBnd:"); ok {
+			set, _ := strconv.ParseUint(strings.TrimSpace(v), 16, 64)
+			return set
+		}
+	}
+	return 0
+}
+
+// cgroup returns the cgroup version: 2 if /sys/fs/cgroup is the unified hierarchy, 1 for the legacy layout, and 0 if
+// there is neither.
+func (g *gatherer) cgroup() int {
+	switch {
+	case g.exists("/sys/fs/cgroup/cgroup.controllers"):
+		return 2
+	case g.exists("/sys/fs/cgroup/memory"), g.exists("/sys/fs/cgroup/systemd"):
+		return 1
+	}
+	return 0
+}
+
+// containers lists the values of systemd-detect-virt(1) that indicate a container.
+var containers = []string{"openvz", "lxc", "lxc-libvirt", "systemd-nspawn", "docker", "podman", "rkt", "wsl", "proot",
+	"pouch", "container-other"}
+
+// systemd fills in the facts that come from systemd, including its version. It does nothing if systemd is not running.
+func (g *gatherer) systemd(f *facts.Host) {
+	if !g.exists("/run/systemd/system") {
+		return
+	}
+	about, err := g.env.Systemd.About(g.ctx)
+	g.recordError(err)
+	f.Virtualization = about.Virtualization
+	f.Container = slices.Contains(containers, about.Virtualization)
+	// Versions look like "252.38-1~deb12u1" or "v255".
+	number := strings.TrimLeft(about.Version, "v")
+	if end := strings.IndexFunc(number, func(r rune) bool { return r < '0' || r > '9' }); end >= 0 {
+		number = number[:end]
+	}
+	f.Systemd, _ = strconv.Atoi(number)
+	names := slices.Concat(clocks, carriers, []string{resolver, firewalld}, otherFirewalls)
+	found, err := g.env.Systemd.Units(g.ctx, names...)
+	g.recordError(err)
+	units := map[string]resource.UnitState{}
+	for i, u := range found {
+		units[names[i]] = u
+	}
+	f.Resolver = len(active([]string{resolver}, units)) > 0
+	f.Clocks = active(clocks, units)
+	f.Carries = active(carriers, units)
+	f.Docker = g.docker(units[facts.DockerUnit])
+	// A firewall counts even while it is stopped: traffic that passes now would be blocked when it starts again.
+	switch {
+	case g.used(firewalld, units):
+		f.Firewall = "firewalld"
+	case g.exists("/usr/sbin/ufw") && ufwEnabled(g.text("/etc/ufw/ufw.conf")):
+		f.Firewall = "ufw"
+	}
+	for _, unit := range otherFirewalls {
+		if g.used(unit, units) {
+			f.OtherFirewalls = append(f.OtherFirewalls, unit)
+		}
+	}
+}
+
+// ufwEnabled reports whether ufw starts at boot. Its start script reads ufw.conf as shell variables.
+func ufwEnabled(conf string) bool {
+	enabled := false
+	for line := range strings.Lines(conf) {
+		if key, value := setting(line, "="); key == "ENABLED" {
+			enabled = strings.EqualFold(strings.Trim(value, `"'`), "yes")
+		}
+	}
+	return enabled
+}
+
+// active returns the active units among names, in order. It skips aliases, so that no unit is listed twice.
+func active(names []string, units map[string]resource.UnitState) []string {
+	var found []string
+	for _, name := range names {
+		if u := units[name]; u.Active == "active" && u.Name == name {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// used reports whether a unit is active or starts at boot. It saves the extra query if the unit does not exist, which
+// is the common case.
+func (g *gatherer) used(name string, units map[string]resource.UnitState) bool {
+	switch u := units[name]; {
+	case u.Active == "active":
+		return true
+	case u.Load == "not-found":
+		return false
+	}
+	u, err := g.env.Systemd.Unit(g.ctx, name)
+	g.recordError(err)
+	return u.File == "enabled"
+}
+
+// firewalld is the unit of firewalld, in which Kubewright can open ports.
+const firewalld = "firewalld.service"
+
+// otherFirewalls lists units that load firewall rules, but have no interface for adding more.
+var otherFirewalls = []string{"nftables.service", "netfilter-persistent.service", "iptables.service"}
+
+// carriers lists units of container runtimes and Kubernetes distributions.
+var carriers = []string{"kubelet.service", "docker.service", "containerd.service", "crio.service", "k3s.service",
+	"k3s-agent.service", "rke2-server.service", "rke2-agent.service", "docker.socket", "k0scontroller.service",
+	"k0sworker.service", "snap.docker.dockerd.service", "snap.microk8s.daemon-kubelite.service",
+	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service",
+	"cri-docker.service", "cri-docker.socket"}
+
+func (g *gatherer) listeners() map[string]string {
+	list, err := g.env.Measure.Listeners()
+	g.recordError(err)
+	found := map[string]string{}
+	for _, l := range list {
+		if l.PID != 0 {
+			found[fmt.Sprintf("%d/%s", l.Port, l.Network)] = fmt.Sprintf("%s (process %d)", l.Process, l.PID)
+		}
+	}
+	return found
+}
+
+// manifests is the directory of static Pod manifests.
+const manifests = "/etc/kubernetes/manifests"
+
+func (g *gatherer) selinux() string {
+	switch g.text("/sys/fs/selinux/enforce") {
+	case "1":
+		return "enforcing"
+	case "0":
+		return "permissive"
+	}
+	return ""
+}
+
+// containerInterfaces lists the name prefixes of interfaces that container networks create.
+var containerInterfaces = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-",
+	"virbr", "kube-", "nodelocal", "lxc", "cilium"}
+
+// addresses returns the addresses at which other hosts may reach this one, best first, and their interfaces.
+func addresses() ([]netip.Addr, []facts.Interface, error) {
+	links, err := dump(netlink.LinkList)
+	if err != nil {
+		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
+	}
+	routes, err := dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
+	if err != nil {
+		return nil, nil, fmt.Errorf("listing routes: %w", err)
+	}
+	hasDefaultRoute := map[int]bool{}
+	for _, r := range routes {
+		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
+			hasDefaultRoute[r.LinkIndex] = true
+		}
+	}
+	var found []address
+	for _, l := range links {
+		name, index := l.Attrs().Name, l.Attrs().Index
+		if slices.ContainsFunc(containerInterfaces,
+			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			continue
+		}
+		all, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
+		if err != nil {
+			return nil, nil, fmt.Errorf("listing addresses of %s: %w", name, err)
+		}
+		for _, a := range all {
+			if ip, ok := netip.AddrFromSlice(a.IP); ok {
+				ones, _ := a.Mask.Size()
+				found = append(found, address{ip: ip.Unmap(), bits: ones, flags: a.Flags, link: index, name: name,
+					mtu: l.Attrs().MTU, defaultRoute: hasDefaultRoute[index]})
+			}
+		}
+	}
+	return bestFirst(found), interfaces(found), nil
+}
+
+// interfaces returns the interfaces that have an address other than loopback or link-local, in the order found.
+func interfaces(found []address) []facts.Interface {
+	var list []facts.Interface
+	for _, a := range found {
+		if !a.global() {
+			continue
+		}
+		if n := len(list); n == 0 || list[n-1].Name != a.name {
+			list = append(list, facts.Interface{Name: a.name, MTU: a.mtu})
+		}
+		last := &list[len(list)-1]
+		last.Addresses = append(last.Addresses, netip.PrefixFrom(a.ip, a.bits))
+		if a.temporary() || a.looksVirtual(found) {
+			last.Transient = append(last.Transient, a.ip)
+		}
+	}
+	return list
+}
+
+// dumps is the maximum number of attempts at a netlink dump.
+const dumps = 5
+
+// dump requests a list from the kernel. It retries if the list changed during the dump, because entries may then be
+// missing.
+func dump[T any](ask func() ([]T, error)) (list []T, err error) {
+	for range dumps {
+		if list, err = ask(); !errors.Is(err, netlink.ErrDumpInterrupted) {
+			break
+		}
+	}
+	return list, err
+}
+
+// address is an IP address of an interface.
+type address struct {
+	ip           netip.Addr
+	bits         int // prefix length
+	flags        int // IFA_F_…
+	link         int // interface index
+	name         string
+	mtu          int  // the interface's MTU in bytes
+	defaultRoute bool // whether the interface has a default route
+}
+
+// temporary reports whether the address will soon disappear: it is deprecated, or an IPv6 privacy address, which
+// changes daily.
+func (a address) temporary() bool {
+	// The flag that means temporary for IPv6 means secondary for IPv4.
+	return a.flags&unix.IFA_F_DEPRECATED != 0 || a.ip.Is6() && a.flags&unix.IFA_F_TEMPORARY != 0
+}
+
+// looksVirtual reports whether the address looks like a virtual IP: a /32 or /128 on an interface that also has an
+// address in a real subnet. The second condition matters because some clouds assign only /32 addresses.
+func (a address) looksVirtual(all []address) bool {
+	return a.bits == a.ip.BitLen() && slices.ContainsFunc(all, func(b address) bool {
+		return b.link == a.link && b.ip.Is4() == a.ip.Is4() && b.bits < b.ip.BitLen() && b.global() && !b.temporary()
+	})
+}
+
+func (a address) global() bool { return !a.ip.IsLoopback() && !a.ip.IsLinkLocalUnicast() }
+
+// bestFirst sorts the addresses at which other hosts may reach this one: first those on an interface with a default
+// route, and last the temporary ones and virtual IPs.
+func bestFirst(found []address) []netip.Addr {
+	var first, others, last []netip.Addr
+	for _, a := range found {
+		switch {
+		case !a.global():
+		case a.temporary() || a.looksVirtual(found):
+			last = append(last, a.ip)
+		case a.defaultRoute:
+			first = append(first, a.ip)
+		default:
+			others = append(others, a.ip)
+		}
+	}
+	return slices.Concat(first, others, last)
+}

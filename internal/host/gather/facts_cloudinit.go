@@ -1,0 +1,86 @@
+package gather
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// cloudConfigs lists the files in which cloud-init stores the vendor data and user data from the cloud. They override
+// its own settings, and later files take precedence (_get_instance_configs in cloudinit/helpers.py).
+var cloudConfigs = []string{
+	"/var/lib/cloud/instance/vendor-cloud-config.txt",
+	"/var/lib/cloud/instance/vendor2-cloud-config.txt",
+	"/var/lib/cloud/instance/cloud-config.txt",
+}
+
+// writesHosts returns the setting that makes cloud-init rewrite /etc/hosts at each boot, and the template that it uses.
+// Both are empty if cloud-init does not do that; the template is also empty if it is not found.
+func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
+	const dir = "/etc/cloud/cloud.cfg.d"
+	if !g.exists("/etc/cloud/cloud.cfg") || g.exists("/etc/cloud/cloud-init.disabled") {
+		return "", ""
+	}
+	files := []string{"/etc/cloud/cloud.cfg"}
+	more, err := g.env.Files.List(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
+	}
+	for _, name := range more {
+		if strings.HasSuffix(name, ".cfg") {
+			files = append(files, dir+"/"+name)
+		}
+	}
+	for _, file := range append(files, cloudConfigs...) {
+		for line := range strings.Lines(g.text(file)) {
+			value, ok := strings.CutPrefix(line, "manage_etc_hosts:")
+			if !ok {
+				continue
+			}
+			value, _, _ = strings.Cut(value, "#")
+			value = strings.ToLower(strings.Trim(strings.TrimSpace(value), `"'`))
+			source = ""
+			// With "localhost", cloud-init changes only the line for the host's own name.
+			if slices.Contains([]string{"true", "yes", "on", "1", "template"}, value) {
+				source = file + ": manage_etc_hosts: " + value
+			}
+		}
+	}
+	if source == "" {
+		return "", ""
+	}
+	template = "/etc/cloud/templates/hosts." + family(os) + ".tmpl"
+	if !g.exists(template) {
+		template = ""
+	}
+	return source, template
+}
+
+// ownFamilies lists, by os-release(5) ID, the distributions that cloud-init treats as separate families although they
+// resemble others.
+var ownFamilies = map[string]string{
+	"azurelinux": "azurelinux", "mariner": "mariner", "openEuler": "openeuler", "opencloudos": "OpenCloudOS",
+	"photon": "photon",
+}
+
+// family returns cloud-init's name for a distribution's family (osfamily in cloudinit/distros).
+func family(os facts.OS) string {
+	if own := ownFamilies[os.ID]; own != "" {
+		return own
+	}
+	for _, id := range append([]string{os.ID}, os.Like...) {
+		switch id {
+		case "debian", "ubuntu":
+			return "debian"
+		case "rhel", "fedora", "centos":
+			return "redhat"
+		case "suse", "opensuse", "sles":
+			return "suse"
+		}
+	}
+	return os.ID
+}

@@ -1,0 +1,45 @@
+package gather
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/mount"
+)
+
+// mounts returns the declared mounts, and resolves the directories that the host is known to use. The agent does not
+// have the cluster file, so a directory newly added there is checked by mount.Required instead.
+func (g *gatherer) mounts(f facts.Host) facts.Mounts {
+	dirs := []string{facts.VolumesDir, f.Kubernetes.RuntimeRoot, f.Docker.Root, f.Docker.ContainerdRoot}
+	ids, _ := owned.NewList(g.env.Files).IDs() // planning reports a damaged list
+	for _, id := range ids {
+		if id.Kind == (files.Directory{}).ID().Kind {
+			dirs = append(dirs, id.Name)
+		}
+	}
+	logs := map[string]string{} // write-ahead logs by data directory
+	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
+		_, flags := parseManifest(g.content(manifests + "/" + name + ".yaml"))
+		dir := cmp.Or(flags["data-dir"], "/var/lib/"+name)
+		logs[dir] = cmp.Or(flags["wal-dir"], dir+"/member/wal")
+		dirs = append(dirs, dir, logs[dir])
+	}
+	slices.Sort(dirs)
+	all, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
+	g.recordError(err)
+	for dir, log := range logs {
+		for _, path := range all.Paths(log) {
+			if slices.ContainsFunc(all.Paths(dir), func(p string) bool { return facts.Within(path, p) }) {
+				continue
+			}
+			if all.Links == nil {
+				all.Links = map[string][]string{}
+			}
+			all.Links[dir] = append(all.Links[dir], path)
+		}
+	}
+	return all
+}

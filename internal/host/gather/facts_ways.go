@@ -1,0 +1,46 @@
+package gather
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// endpointServices returns which services for the API endpoint the host has: a load balancer and a virtual IP.
+func (g *gatherer) endpointServices() facts.Ways {
+	e := facts.Ways{Balancer: g.exists(facts.UnitDir + "/" + facts.BalancerUnit),
+		Address: g.exists(facts.UnitDir + "/" + facts.AddressUnit)}
+	if e.Balancer {
+		e.Ports = boundPorts(g.text(facts.BalancerConfig))
+	}
+	e.Packaged = slices.ContainsFunc([]string{facts.BalancerUnit, facts.AddressUnit}, func(unit string) bool {
+		text := g.text(facts.UnitDir + "/" + unit)
+		return text != "" && !strings.Contains(text, "\nRootDirectory=")
+	})
+	return e
+}
+
+// boundPorts returns, sorted, the ports on which an HAProxy configuration listens at addresses other than loopback.
+func boundPorts(config string) []int {
+	var ports []int
+	for line := range strings.Lines(config) {
+		fields := strings.Fields(line)
+		if len(fields) < 2 || fields[0] != "bind" {
+			continue
+		}
+		host, number, err := net.SplitHostPort(fields[1])
+		if err != nil {
+			continue
+		}
+		port, err := strconv.Atoi(number)
+		if a, wrong := netip.ParseAddr(host); err == nil && (wrong != nil || !a.IsLoopback()) {
+			ports = append(ports, port)
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}

@@ -1,0 +1,82 @@
+// Package lock implements the lock that allows only one run or timer at a time to change a host.
+package lock
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+)
+
+// DefaultPath is on a file system that is cleared at boot. It names the holder, but only flock(2) decides whether the
+// lock is held, so a crash cannot leave the host locked.
+const DefaultPath = "/run/kubewright/lock"
+
+// File is the lock of the host on which this process runs.
+type File struct {
+	// Path is the lock file. The default is DefaultPath.
+	Path string
+}
+
+// TryLock acquires the lock, or returns its current holder.
+func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder, err error) {
+	path := l.Path
+	if path == "" {
+		path = DefaultPath
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, nil, err
+	}
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		busy = &protocol.Holder{Who: "somebody", From: "an unknown workstation", Since: time.Now(), Doing: "starting"}
+		b, readErr := io.ReadAll(f)
+		// The holder may not have written its details yet.
+		_ = json.Unmarshal(b, busy)
+		return nil, busy, errors.Join(readErr, f.Close())
+	}
+	if err == nil && !sameFile(f, path) {
+		// A reset removed the file after it was opened, so this lock is stale. Try again with the new file.
+		if err := f.Close(); err != nil {
+			return nil, nil, err
+		}
+		return l.TryLock(h)
+	}
+	if err == nil {
+		err = write(f, h)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", path, errors.Join(err, f.Close()))
+	}
+	return func() { _ = f.Close() }, nil, nil
+}
+
+// sameFile reports whether path still refers to the open file f.
+func sameFile(f *os.File, path string) bool {
+	is, err := f.Stat()
+	there, errThere := os.Stat(path)
+	return err == nil && errThere == nil && os.SameFile(is, there)
+}
+
+func write(f *os.File, h protocol.Holder) error {
+	b, err := json.Marshal(h)
+	if err != nil {
+		return err
+	}
+	if err := f.Truncate(0); err != nil {
+		return err
+	}
+	_, err = f.WriteAt(b, 0)
+	return err
+}

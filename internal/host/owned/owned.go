@@ -1,0 +1,449 @@
+// Package owned keeps a host's records of the resources that Kubewright installed, the files that they replaced, and
+// the restarts that are pending.
+package owned
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+)
+
+// The files below resource.Dir in which the agent keeps its records.
+const (
+	// ListFile holds the entries.
+	ListFile  = resource.Dir + "/owned.json"
+	keptDir   = resource.Dir + "/kept"         // contents of replaced files, by digest
+	marksFile = resource.Dir + "/pending.json" // changes whose dependent services have not been restarted yet
+)
+
+// Entry records a resource that Kubewright manages on the host.
+type Entry struct {
+	ID       resource.ID       `json:"id"`
+	Resource resource.Encoded  `json:"resource"`
+	Previous resource.Observed `json:"previous"`
+	// Found is true if the resource was already in the desired state before Kubewright touched it. Removal leaves such
+	// a resource in place.
+	Found bool `json:"found,omitempty"`
+	// Directories lists the directories created for the resource, deepest first. They are removed with it if they are
+	// empty.
+	Directories []string `json:"directories,omitempty"`
+}
+
+// mark records a pending restart: the resources in By changed during the boot named by Boot, and the change takes
+// effect when the resource ID is applied.
+type mark struct {
+	ID   resource.ID   `json:"id"`
+	By   []resource.ID `json:"by"`
+	Boot string        `json:"boot"`
+}
+
+// List is the host's record of the resources that Kubewright installed, in order, with their previous state. Each
+// entry is written before its resource is applied. If the list is lost, the resources are merely forgotten, so nothing
+// is removed by mistake.
+type List struct {
+	files resource.Files
+
+	mu      sync.Mutex
+	loaded  bool
+	entries []Entry
+	marks   []mark
+}
+
+// NewList returns the list of a host. It is read on first use.
+func NewList(files resource.Files) *List { return &List{files: files} }
+
+// private makes a file readable only by root, because replaced content may be secret.
+var private = resource.Attributes{Mode: 0o600}
+
+func (l *List) load() error {
+	if l.loaded {
+		return nil
+	}
+	if err := l.read(ListFile, &l.entries); err != nil {
+		return err
+	}
+	if err := l.read(marksFile, &l.marks); err != nil {
+		return err
+	}
+	l.loaded = true
+	return nil
+}
+
+func (l *List) read(file string, v any) error {
+	r, err := l.files.Open(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.Close() }()
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return fmt.Errorf("reading %s: %w", file, err)
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return fmt.Errorf(
+			"cannot parse %s: %w. If you cannot repair it, move it away; what Kubewright has installed so far then "+
+				"stays on the host, even after a reset", file, err)
+	}
+	return nil
+}
+
+func (l *List) write(file string, v any) error {
+	b, err := json.Marshal(v) // compact, so that the data compares equal when it is read back
+	if err != nil {
+		return err
+	}
+	if err := l.files.Mkdir(resource.Dir, resource.Attributes{Mode: 0o755}); err != nil {
+		return err
+	}
+	return l.files.Write(file, private, bytes.NewReader(b))
+}
+
+func (l *List) find(id resource.ID) int {
+	return slices.IndexFunc(l.entries, func(e Entry) bool { return e.ID == id })
+}
+
+// Add records a resource before it is applied: its current specification, and its state before Kubewright first changed
+// it.
+func (l *List) Add(r resource.Resource, before resource.Observed) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return err
+	}
+	encoded, err := resource.Encode(r)
+	if err != nil {
+		return err
+	}
+	i := l.find(r.ID())
+	if i >= 0 && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
+		return nil // only drift is being repaired, so keep the original previous state
+	}
+	if i >= 0 && !l.entries[i].Found {
+		l.entries[i].Resource = encoded
+		return l.write(ListFile, l.entries)
+	}
+	e := Entry{ID: r.ID(), Resource: encoded, Previous: remembered(before)}
+	if k, ok := r.(resource.Keeper); ok {
+		for _, p := range k.Keeps() {
+			if err := l.keep(p); err != nil {
+				return err
+			}
+			if e.Directories, err = l.missing(p, e.Directories); err != nil {
+				return err
+			}
+		}
+	}
+	if i >= 0 {
+		l.entries[i] = e // the resource was adopted unchanged, and is now modified for the first time
+	} else {
+		l.entries = append(l.entries, e)
+	}
+	return l.write(ListFile, l.entries)
+}
+
+// remembered returns the part of an observation that is stored.
+func remembered(o resource.Observed) resource.Observed {
+	o.Text, o.Note, o.Warning, o.Remedy, o.Pending = "", "", "", "", nil
+	return o
+}
+
+// missing returns the parent directories of file that do not exist, deepest first, followed by known.
+func (l *List) missing(file string, known []string) ([]string, error) {
+	var lower []string
+	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", resource.Dir+"/"); dir = path.Dir(dir) {
+		_, err := l.files.Stat(dir)
+		if err == nil || slices.Contains(known, dir) {
+			break
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		lower = append(lower, dir)
+	}
+	return append(lower, known...), nil
+}
+
+// Found is a resource that was already in the desired state, with its observation.
+type Found struct {
+	resource.Resource
+	Observed resource.Observed
+}
+
+// Adopt records resources that were already in the desired state.
+func (l *List) Adopt(found []Found) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return err
+	}
+	added := false
+	for _, r := range found {
+		i := l.find(r.ID())
+		if _, runs := r.Resource.(resource.Runs); i >= 0 && !runs {
+			continue
+		}
+		encoded, err := resource.Encode(r.Resource)
+		if err != nil {
+			return err
+		}
+		if i >= 0 { // Pod resources never show a difference, but the way to stop them changes with the runtime
+			l.entries[i].Resource, added = encoded, true
+			continue
+		}
+		l.entries = append(l.entries, Entry{ID: r.ID(), Resource: encoded, Previous: remembered(r.Observed),
+			Found: true})
+		added = true
+	}
+	if !added {
+		return nil
+	}
+	return l.write(ListFile, l.entries)
+}
+
+// keep saves a copy of a regular file, from which Kept can read it.
+func (l *List) keep(file string) error {
+	i, err := l.files.Stat(file)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && i.Type != 0 {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	content, err := ReadFile(l.files, file)
+	if err != nil {
+		return err
+	}
+	if err := l.files.Mkdir(keptDir, resource.Attributes{Mode: 0o700}); err != nil {
+		return err
+	}
+	return l.files.Write(keptPath(resource.DigestOf(content)), private, bytes.NewReader(content))
+}
+
+// ReadFile reads a file of any size, unlike resource.ReadFile.
+func ReadFile(files resource.Files, file string) ([]byte, error) {
+	r, err := files.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = r.Close() }()
+	return io.ReadAll(r)
+}
+
+func keptPath(digest string) string { return path.Join(keptDir, strings.TrimPrefix(digest, "sha256:")) }
+
+// Kept opens the saved content of a replaced file.
+func (l *List) Kept(digest string) (io.ReadCloser, error) { return l.files.Open(keptPath(digest)) }
+
+// IDs returns the IDs of all recorded resources. If the records are damaged, it returns the IDs that it could read, and
+// an error.
+func (l *List) IDs() ([]resource.ID, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.load()
+	var ids []resource.ID
+	for _, e := range l.entries {
+		ids = append(ids, e.ID)
+	}
+	return ids, err
+}
+
+// Entry returns the record of a resource, or nil if there is none.
+func (l *List) Entry(id resource.ID) (*Entry, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return nil, err
+	}
+	if i := l.find(id); i >= 0 {
+		return new(l.entries[i]), nil
+	}
+	return nil, nil
+}
+
+// Drop deletes the record of a removed resource. Each directory in left, which could not be removed, is handed over to
+// another resource that has files in it.
+func (l *List) Drop(id resource.ID, left []string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return err
+	}
+	for i := range l.entries {
+		e := &l.entries[i]
+		if e.ID == id || len(left) == 0 {
+			continue
+		}
+		r, err := kinds.Decode(e.Resource)
+		k, ok := r.(resource.Keeper)
+		if err != nil || !ok {
+			continue
+		}
+		left = slices.DeleteFunc(left, func(dir string) bool {
+			below := slices.ContainsFunc(k.Keeps(), func(p string) bool { return strings.HasPrefix(p, dir+"/") })
+			if below && !slices.Contains(e.Directories, dir) {
+				e.Directories = append(e.Directories, dir)
+			}
+			return below
+		})
+		// Deepest first.
+		slices.SortFunc(e.Directories,
+			func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
+	}
+	l.entries = slices.DeleteFunc(l.entries, func(e Entry) bool { return e.ID == id })
+	return l.write(ListFile, l.entries)
+}
+
+// Unwanted returns the recorded resources that are not wanted, in removal order. Resources that run on top of others
+// (resource.Runs) come first, and those that other removals may need (resource.UndoneLast) come last. The rest are in
+// reverse order of installation, except that a service which ran before Kubewright follows the resources that it reads.
+func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return nil, err
+	}
+	var first, ids, end []resource.ID
+	after := map[resource.ID][]resource.ID{} // resources to remove right after the key
+	for _, e := range slices.Backward(l.entries) {
+		if wanted[e.ID] {
+			continue
+		}
+		if r, err := kinds.Decode(e.Resource); err == nil {
+			if _, ok := r.(resource.Runs); ok {
+				first = append(first, e.ID)
+				continue
+			}
+			if _, ok := r.(resource.UndoneLast); ok {
+				end = append(append(end, e.ID), after[e.ID]...)
+				continue
+			}
+		}
+		if last := l.lastTrigger(e, wanted); last != (resource.ID{}) {
+			after[last] = append(after[last], e.ID)
+			continue
+		}
+		ids = append(ids, e.ID)
+		ids = append(ids, after[e.ID]...)
+	}
+	return slices.Concat(first, ids, end), nil
+}
+
+// lastTrigger applies to a service that ran before Kubewright managed it. Among the unwanted resources that the service
+// reads, it returns the one that is removed last. Otherwise it returns the zero ID.
+func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
+	r, err := kinds.Decode(e.Resource)
+	t, ok := r.(resource.Triggered)
+	if err != nil || !ok || !t.Ran(e.Previous) {
+		return resource.ID{}
+	}
+	for _, other := range l.entries {
+		if other.ID == e.ID {
+			break // later entries are removed before e anyway
+		}
+		if !wanted[other.ID] && slices.Contains(t.TriggeredBy(), other.ID) {
+			return other.ID
+		}
+	}
+	return resource.ID{}
+}
+
+// Mark records a pending restart for each of readers that depends on the resource about to change. It is called before
+// the change, so that an interruption cannot lose the restart.
+func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return err
+	}
+	dirty := false
+	for _, r := range readers {
+		t, ok := r.(resource.Triggered)
+		if !ok || !slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes) {
+			continue
+		}
+		i := slices.IndexFunc(l.marks, func(m mark) bool { return m.ID == r.ID() })
+		if i < 0 {
+			l.marks = append(l.marks, mark{ID: r.ID()})
+			i = len(l.marks) - 1
+		}
+		m := &l.marks[i]
+		if m.Boot != boot {
+			m.Boot, m.By = boot, nil
+			dirty = true
+		}
+		if !slices.Contains(m.By, changes) {
+			m.By = append(m.By, changes)
+			dirty = true
+		}
+	}
+	if !dirty {
+		return nil
+	}
+	return l.write(marksFile, l.marks)
+}
+
+// Resources returns all recorded resources.
+func (l *List) Resources() ([]resource.Resource, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return nil, err
+	}
+	var all []resource.Resource
+	for _, e := range l.entries {
+		r, err := kinds.Decode(e.Resource)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// Unmark clears the pending restart of a resource.
+func (l *List) Unmark(id resource.ID) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return err
+	}
+	n := len(l.marks)
+	l.marks = slices.DeleteFunc(l.marks, func(m mark) bool { return m.ID == id })
+	if len(l.marks) == n {
+		return nil
+	}
+	return l.write(marksFile, l.marks)
+}
+
+// Pending returns the resources that changed since r was last applied. Marks from an earlier boot do not count, because
+// everything has been restarted since.
+func (l *List) Pending(r resource.Resource, boot string) ([]resource.ID, error) {
+	if _, ok := r.(resource.Triggered); !ok {
+		return nil, nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.load(); err != nil {
+		return nil, err
+	}
+	for _, m := range l.marks {
+		if m.ID == r.ID() && m.Boot == boot {
+			return m.By, nil
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,120 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/mount"
+)
+
+func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
+	var sendMu sync.Mutex
+	send := func(m protocol.BackupReply) error {
+		sendMu.Lock()
+		defer sendMu.Unlock()
+		return s.SendMsg(&m)
+	}
+	h, err := etcdmember.BackupHost(func(text string) { _ = send(protocol.BackupReply{Said: text}) })
+	if err != nil {
+		return explainError(err)
+	}
+	done, err := a.engage()
+	if err != nil {
+		return err
+	}
+	defer done()
+	// Cancel when the agent quits, so that an opened backup is cleaned up before the process exits.
+	ctx, stop := context.WithCancel(s.Context())
+	defer stop()
+	defer context.AfterFunc(a.quit, stop)()
+	logAccess := func() {
+		// A broken journal must not prevent a recovery.
+		if err := logBackupAccess(journalSocket, r); err != nil {
+			h.Say("warning: the journal did not record that this backup was opened: " + err.Error())
+		}
+	}
+	switch {
+	case r.Take:
+		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: h.Directory}); err != nil {
+			return explainError(err)
+		}
+		info, err := h.Take(ctx, true)
+		if errors.As(err, &backup.UncopiedError{}) {
+			return send(protocol.BackupReply{Info: &info, Uncopied: err.Error()})
+		}
+		if err != nil {
+			return explainError(err)
+		}
+		return send(protocol.BackupReply{Info: &info})
+	case r.Recover != nil:
+		logAccess()
+		made, err := h.Recover(ctx, r.Place, r.Name, *r.Recover)
+		return errors.Join(send(protocol.BackupReply{Made: made}), explainError(err))
+	case r.Compare != "":
+		d, err := h.Compare(ctx, r.Compare, r.Key)
+		if err != nil {
+			return explainError(err)
+		}
+		return send(protocol.BackupReply{Difference: &d})
+	case r.Test:
+		test := func(ctx context.Context) error { return h.Test(ctx, true) }
+		if r.Name != "" {
+			test = func(ctx context.Context) error { return h.TestNamed(ctx, r.Place, r.Name) }
+		}
+		err := test(ctx)
+		if errors.As(err, &backup.BadError{}) {
+			return send(protocol.BackupReply{Bad: err.Error()})
+		}
+		return explainError(err)
+	}
+	logAccess()
+	past, err := h.OpenNamed(ctx, r.Place, r.Name)
+	if err != nil {
+		return explainError(err)
+	}
+	defer past.Close()
+	opened := &protocol.OpenBackup{Server: past.Server, Credentials: past.Credentials}
+	if err := send(protocol.BackupReply{Past: opened}); err != nil {
+		return err
+	}
+	return explainError(past.Wait(ctx))
+}
+
+// BackupFile sends a backup file, which stays encrypted.
+func (a *server) BackupFile(r *protocol.BackupFileRequest, s grpc.ServerStream) error {
+	h, err := etcdmember.BackupHost(nil)
+	if err != nil {
+		return explainError(err)
+	}
+	f, err := h.File(s.Context(), r.Place, r.Name)
+	if err != nil {
+		return explainError(err)
+	}
+	defer func() { _ = f.Close() }()
+	pool := mem.DefaultBufferPool()
+	for {
+		piece := pool.Get(protocol.PieceSize)
+		n, err := io.ReadFull(f, *piece)
+		*piece = (*piece)[:n]
+		if n > 0 {
+			if err := s.SendMsg(&protocol.Chunk{Data: piece, Pool: pool}); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		}
+		if err != nil {
+			return explainError(err)
+		}
+	}
+}

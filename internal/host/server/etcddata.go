@@ -1,0 +1,52 @@
+package server
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+)
+
+// protectedData returns the directories among removals that must be kept, because they hold data of an etcd member
+// whose removal is not confirmed. If a manifest still runs such a member, it may be a voter, and protectedData refuses
+// the whole request.
+func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]bool, error) {
+	keep := map[resource.ID]bool{}
+	for _, id := range removals {
+		if id != (files.Directory{Path: id.Name}).ID() {
+			continue
+		}
+		protected, err := etcdmember.Protected(env, id.Name)
+		if err != nil {
+			return nil, fmt.Errorf("checking %s for etcd data: %w", id.Name, err)
+		}
+		if !protected {
+			continue
+		}
+		if err := refuseIfInUse(env, id.Name); err != nil {
+			return nil, err
+		}
+		keep[id] = true
+	}
+	return keep, nil
+}
+
+func refuseIfInUse(env *resource.Env, dataDir string) error {
+	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
+		manifest, err := resource.ReadIfExists(env, path.Join(staticpod.Dir, name+".yaml"))
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(manifest, []byte("--data-dir="+dataDir+"\n")) {
+			return resource.BlockedError{Reason: fmt.Sprintf("nothing was removed: %s holds the data of a member "+
+				"of %s, and a quorum has not confirmed the member's removal. Apply again to remove the member "+
+				"first", dataDir, name)}
+		}
+	}
+	return nil
+}

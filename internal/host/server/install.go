@@ -1,0 +1,126 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+)
+
+// Install caches the running agent's binary in home (see protocol.Home) under its digest, so that the next run need
+// not upload it, and removes the binaries of other versions. It runs alongside the agent's work and must not block it.
+// It does nothing if the file system is mounted noexec or another process is installing.
+func Install(ctx context.Context, home string) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("caching the agent for the next run: %w", err)
+	}
+	if err := install(ctx, program, "/proc/self/exe", home); err != nil {
+		return fmt.Errorf("caching the agent for the next run: %w", err)
+	}
+	return nil
+}
+
+// install implements Install for a binary that was started from the path program and can be read at the path content.
+func install(ctx context.Context, program, content, home string) error {
+	// Users other than root must be able to see the cached binary, whichever code creates these directories.
+	if err := os.MkdirAll(home, 0o755); err != nil {
+		return err
+	}
+	var fs unix.Statfs_t
+	if err := unix.Statfs(home, &fs); err != nil {
+		return err
+	}
+	if fs.Flags&unix.ST_NOEXEC != 0 {
+		return nil
+	}
+	dir, err := os.Open(home)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	name := filepath.Base(program)
+	if filepath.Dir(program) != home {
+		if name, err = keep(ctx, content, dir); err != nil {
+			return err
+		}
+		// Remove only the upload directory, and only if it holds nothing else.
+		if up := filepath.Dir(program); strings.HasPrefix(filepath.Base(up), protocol.UploadPrefix) {
+			if err := errors.Join(os.Remove(program), os.Remove(up)); err != nil {
+				return err
+			}
+		}
+	}
+	entries, err := dir.ReadDir(-1)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.Name() != name {
+			if err := os.RemoveAll(filepath.Join(home, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// unfinished is the name prefix of partly written binaries. The next install removes them.
+const unfinished = ".new-"
+
+// keep copies a binary into dir under its digest, and returns the digest. It makes a copy so that a process that still
+// has the uploaded file open cannot modify it.
+func keep(ctx context.Context, content string, dir *os.File) (digest string, err error) {
+	from, err := os.Open(content)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = from.Close() }()
+	to, err := os.CreateTemp(dir.Name(), unfinished)
+	if err != nil {
+		return "", err
+	}
+	defer func() {
+		_ = to.Close()
+		if err != nil {
+			_ = os.Remove(to.Name())
+		}
+	}()
+	hash := sha256.New()
+	if _, err := io.Copy(io.MultiWriter(to, hash), contextReader{ctx, from}); err != nil {
+		return "", err
+	}
+	digest = hex.EncodeToString(hash.Sum(nil))
+	if err := errors.Join(to.Chmod(0o755), to.Sync(), to.Close(),
+		os.Rename(to.Name(), filepath.Join(dir.Name(), digest)), dir.Sync()); err != nil {
+		return "", err
+	}
+	return digest, nil
+}
+
+// contextReader is a reader that fails once its context is done.
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (r contextReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.r.Read(b)
+}

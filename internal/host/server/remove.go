@@ -1,0 +1,162 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"google.golang.org/grpc"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+)
+
+// Remove undoes resources in the given order.
+func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
+	done, err := a.begin()
+	if err != nil {
+		return err
+	}
+	defer done()
+	ids := r.Resources
+	if r.All {
+		if ids, err = a.owned.Unwanted(nil); err != nil {
+			return explainError(err)
+		}
+	}
+	env := a.env()
+	var keep map[resource.ID]bool
+	if !r.EtcdData {
+		if keep, err = protectedData(env, ids); err != nil {
+			return explainError(err)
+		}
+	}
+	for _, id := range ids {
+		if err := a.stopReason(s); err != nil {
+			return err
+		}
+		ended := announce(env, s, id)
+		if keep[id] {
+			env.ReportProgress("left in place: it holds etcd data, and the removal of its member is not confirmed")
+			err = a.owned.Drop(id, nil)
+		} else {
+			err = a.undo(env, id, r.All)
+		}
+		ended()
+		if err != nil {
+			return explainError(fmt.Errorf("removing %s: %w", id, err))
+		}
+		_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: true})
+	}
+	if len(ids) > 0 {
+		// Make systemd forget the unit files that were removed.
+		if err := env.Systemd.DaemonReload(a.work); err != nil {
+			return explainError(err)
+		}
+	}
+	if r.All {
+		if err := env.Files.RemoveAll(resource.Dir); err != nil {
+			return explainError(fmt.Errorf("removing %s: %w", resource.Dir, err))
+		}
+		a.mu.Lock()
+		a.reset = true
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+// undo removes a resource that Kubewright installed, and deletes its record. During a reset (all is true), the records
+// of resource.Runs resources are kept until the end: if the reset is interrupted and the host is then repaired, they
+// would run again.
+func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
+	e, err := a.owned.Entry(id)
+	if err != nil || e == nil {
+		return err
+	}
+	r, err := kinds.Decode(e.Resource)
+	if err != nil {
+		return err
+	}
+	if f, ok := r.(resource.Filler); ok && e.Found {
+		if err := f.Empty(a.work, env, e.Previous); err != nil {
+			return err
+		}
+	}
+	// Remaining services that read the resource must be restarted.
+	readers, err := a.owned.Resources()
+	if err != nil {
+		return err
+	}
+	boot, err := owned.BootID(env)
+	if err != nil {
+		return err
+	}
+	if err := a.owned.Mark(id, readers, boot); err != nil {
+		return err
+	}
+	var left []string // directories that are not empty
+	if !e.Found {
+		if u, ok := r.(resource.Undoer); ok {
+			if err := u.Undo(a.work, env, e.Previous); err != nil {
+				return err
+			}
+		}
+		for _, dir := range e.Directories {
+			empty, err := removeEmpty(env.Files, dir)
+			if err != nil {
+				return err
+			}
+			if !empty {
+				left = append(left, dir)
+			}
+		}
+	}
+	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(e.Previous) {
+		if err := t.Refire(a.work, env); err != nil {
+			return err
+		}
+	}
+	if err := a.owned.Unmark(id); err != nil {
+		return err
+	}
+	if _, runs := r.(resource.Runs); runs && all {
+		return nil
+	}
+	return a.owned.Drop(id, left)
+}
+
+// removeEmpty removes a directory if it is empty.
+func removeEmpty(files resource.Files, dir string) (empty bool, err error) {
+	names, err := files.List(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return true, nil
+	case err != nil || len(names) > 0:
+		return false, err
+	}
+	return true, files.Remove(dir)
+}
+
+// running returns the removals that stop something: units, Pods, and files such as manifests.
+func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
+	var ids []resource.ID
+	for _, id := range removals {
+		e, err := a.owned.Entry(id)
+		if err != nil {
+			return nil, err
+		}
+		if e == nil || e.Found {
+			continue
+		}
+		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
+		_, pods := r.(resource.Runs)
+		_, unit := r.(resource.Triggered)
+		if file, _ := r.(files.File); pods || unit || file.Disturbs {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}
