@@ -2,7 +2,6 @@
 package repository
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,24 +12,15 @@ import (
 // root is the top of the repository. All other paths in this package are relative to it.
 const root = "../.."
 
-// output runs a command at the top of the repository and returns its standard output.
-func output(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	var stderr bytes.Buffer
-	cmd.Dir, cmd.Stderr = root, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
-	}
-	return string(out)
-}
-
 // trackedFiles returns the files in Git's index that match the pathspecs. It fails if there are implausibly few, so
 // that a wrong pathspec cannot disable a test.
 func trackedFiles(t *testing.T, pathspecs ...string) []string {
 	t.Helper()
-	files := strings.Fields(output(t, "git", append([]string{"ls-files"}, pathspecs...)...))
+	out, err := exec.Command("git", append([]string{"-C", root, "ls-files"}, pathspecs...)...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := strings.Fields(string(out))
 	if len(files) < 100 {
 		t.Fatalf("only %d files match %q", len(files), pathspecs)
 	}

@@ -2,121 +2,154 @@ package repository
 
 import (
 	"fmt"
-	"os/exec"
 	"path"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const module = "github.com/kubewright/kubewright/"
+const layersFile = "test/repository/layers_test.go"
 
-// layers lists the package layers from top to bottom, as the architecture page does. A package may import only from
-// layers below its own. An entry covers a package and its subpackages, which may import each other. With the suffix /*,
-// each subpackage is a separate entry.
-var layers = [][]string{
-	{"test/e2e", "test/long", "test/testserver"},
-	{"cmd/kubewright"},
-	{"internal/cli"},
-	{"internal/ui"},
-	{"internal/converge"},
-	{"internal/component/*", "internal/component/addon/*"},
-	{"internal/component"},
-	{"internal/engine/run", "internal/host/renewal"},
-	{"internal/client/agent"},
-	{"internal/engine/plan", "internal/resource/staticpod"},
-	{"internal/resource"},
-	{"internal/host/backup", "internal/host/registry"},
-	{"internal/client/kube", "internal/client/etcd"},
-	{"internal/client/ssh", "internal/bundle", "internal/machines"},
-	{"internal/cluster", "internal/config/clusterfile", "internal/config/draft", "internal/config/importer", "internal/config/sizing"},
-	{"internal/cluster/facts", "internal/engine/event", "internal/host/measure"},
-	{"internal/cluster/rotation"},
-	{"internal/cluster/pki"},
-	{"api/v1alpha1"},
-	{"internal/cluster/timing"},
+// layering is a table in the format of layers.
+type layering []string
+
+// line returns the index of the first layer that contains an entry, or -1.
+func (l layering) line(entry string) int {
+	return slices.IndexFunc(l, func(layer string) bool { return slices.Contains(strings.Fields(layer), entry) })
 }
 
-// layerOf returns the entry that covers a package, given by its path in the module, and the index of its layer, or -1.
-func layerOf(pkg string) (string, int) {
-	for row, entries := range layers {
-		for _, entry := range entries {
-			if within, ok := strings.CutSuffix(entry, "/*"); ok {
-				// internal/component/addon only groups packages, and is not an entry itself.
-				if rest, ok := strings.CutPrefix(pkg, within+"/"); ok && rest != "addon" &&
-					!strings.HasPrefix(rest, "addon/") {
-					return within + "/" + strings.Split(rest, "/")[0], row
-				}
-				continue
+// position is the place of a package in a layering.
+type position struct {
+	// name is the package without "internal/". For an unlisted package of test helpers, it is the parent's name.
+	name string
+	// entry is the word in the table that matches name, and layer is the index of its line, or -1.
+	entry string
+	layer int
+}
+
+func holdsTestHelpers(dir string) bool { return strings.HasSuffix(dir, "test") }
+
+func (l layering) locate(dir string) position {
+	name := strings.TrimPrefix(dir, "internal/")
+	if layer := l.line(name); layer >= 0 {
+		return position{name, name, layer}
+	}
+	if holdsTestHelpers(name) {
+		return l.locate(path.Dir(name))
+	}
+	entry := path.Dir(name) + "/*"
+	return position{name, entry, l.line(entry)}
+}
+
+// violations returns a sorted message for each unlisted package and each forbidden import.
+func (l layering) violations(files []sourceFile) []string {
+	var messages []string
+	for _, file := range files {
+		for _, dir := range append([]string{file.dir}, file.imports...) {
+			if p := l.locate(dir); p.layer < 0 {
+				messages = append(messages, fmt.Sprintf("%q is in no layer: add it to %s, below the packages that "+
+					"import it and above those that it imports", p.name, layersFile))
 			}
-			if pkg == entry || strings.HasPrefix(pkg, entry+"/") {
-				return entry, row
+		}
+		for _, imported := range file.imports {
+			if err := l.checkImport(file, imported); err != nil {
+				messages = append(messages, err.Error())
 			}
 		}
 	}
-	return "", -1
+	slices.Sort(messages)
+	return slices.Compact(messages)
 }
 
-// upward returns the layering violations among imports. Each import is a pair of package paths in the module: the
-// importer and the imported.
-func upward(imports [][2]string) []string {
-	var wrong []string
-	for _, i := range imports {
-		from, fromRow := layerOf(i[0])
-		to, toRow := layerOf(i[1])
-		switch {
-		case fromRow < 0:
-			wrong = append(wrong, fmt.Sprintf("package %s is not in any layer: add it to the table in imports_test.go", i[0]))
-		case toRow < 0:
-			wrong = append(wrong, fmt.Sprintf("package %s is not in any layer: add it to the table in imports_test.go", i[1]))
-		case from != to && toRow <= fromRow:
-			wrong = append(wrong, fmt.Sprintf("%s imports %s, which is not in a lower layer", i[0], i[1]))
-		}
+func (l layering) checkImport(file sourceFile, imported string) error {
+	from, to := l.locate(file.dir), l.locate(imported)
+	inTest := file.isTest || holdsTestHelpers(file.dir) || strings.HasPrefix(file.dir, "test/")
+	switch {
+	case holdsTestHelpers(imported) && !inTest:
+		return fmt.Errorf("%s imports %s, which is only for tests: move the code that it needs to another package",
+			file.dir, imported)
+	case from.layer < 0 || to.layer < 0 || from.name == to.name || from.layer < to.layer:
+		return nil
+	case inTest && isResource(from.name) && isResource(to.name):
+		// The tests of a resource kind use the list of all kinds, and other kinds to prepare a host.
+		return nil
 	}
-	return slices.Compact(wrong)
+	return fmt.Errorf("%s imports %s, which is not in a lower layer: move the shared code to a lower package, or "+
+		"put %q on a line above %q in %s", file.dir, imported, from.name, to.name, layersFile)
 }
+
+func isResource(name string) bool { return strings.HasPrefix(name+"/", "resource/") }
 
 func TestImportsPointDown(t *testing.T) {
-	out, err := exec.Command("go", "list", "-f",
-		`{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .TestImports}}{{$p}} {{.}}{{"\n"}}{{end}}{{range .XTestImports}}{{$p}} {{.}}{{"\n"}}{{end}}`, module+"...").Output()
-	if err != nil {
-		t.Fatal(err)
+	files := sourceFiles(t)
+	if !slices.ContainsFunc(files, func(f sourceFile) bool { return len(f.imports) >= 3 }) {
+		t.Fatalf("found almost no imports; is the module still called %s?", path.Clean(module))
 	}
-	var imports [][2]string
-	for line := range strings.Lines(string(out)) {
-		from, to, _ := strings.Cut(strings.TrimSpace(line), " ")
-		f, own := strings.CutPrefix(from, module)
-		if i, ok := strings.CutPrefix(to, module); ok && own {
-			imports = append(imports, [2]string{f, i})
-		}
-	}
-	if len(imports) < 3 {
-		t.Fatalf("only %d imports found; is the module still called %s?", len(imports), path.Clean(module))
-	}
-	for _, w := range upward(imports) {
-		t.Error(w)
+	for _, message := range layering(layers).violations(files) {
+		t.Error(message)
 	}
 }
 
-func TestUpwardSeesEveryWrongArrow(t *testing.T) {
+func TestLayersHaveNoUnusedEntries(t *testing.T) {
+	used := map[string]bool{}
+	for _, file := range sourceFiles(t) {
+		used[layering(layers).locate(file.dir).entry] = true
+	}
+	for _, entry := range strings.Fields(strings.Join(layers, " ")) {
+		if !used[entry] {
+			t.Errorf("%q matches no package, or is listed twice: remove it from %s", entry, layersFile)
+		}
+		delete(used, entry)
+	}
+}
+
+func TestViolations(t *testing.T) {
+	table := layering{
+		"cli",
+		"component/* component/addon/*",
+		"engine/run",
+		"client/agent",
+		"engine/plan component/shared",
+		"resource/kinds",
+		"resource/*",
+		"client/ssh machines",
+		"machines/inside api/v1alpha1",
+	}
+	const upward, unlisted, testOnly = "not in a lower layer", "in no layer", "only for tests"
 	for _, c := range []struct {
 		from, to string
-		wrong    bool
+		isTest   bool
+		want     string
 	}{
-		{"internal/cli", "internal/machines", false},
-		{"internal/machines", "internal/cli", true},
-		{"internal/machines", "internal/machines/inside", false},
-		{"internal/machines", "internal/client/ssh", true}, // same layer
-		{"internal/component/etcd", "internal/engine/plan", false},
-		{"internal/component/etcd", "internal/component/kubelet", true},
-		{"internal/component/etcd", "internal/component/addon/metrics", true},
-		{"internal/component/addon/metrics", "internal/component/addon/dashboard", true},
-		{"internal/client/agent", "internal/engine/run", true},
-		{"internal/helpers", "api/v1alpha1", true}, // not in the table
-		{"internal/cli", "internal/util", true},
+		{"cli", "machines", false, ""},
+		{"machines", "cli", false, upward},
+		{"machines", "cli", true, upward},
+		{"machines", "machines/inside", false, ""},
+		{"machines/inside", "machines", false, upward},
+		{"machines", "client/ssh", false, upward}, // same layer
+		{"component/etcd", "engine/plan", false, ""},
+		{"component/etcd", "component/shared", false, ""}, // a name wins over a pattern
+		{"component/etcd", "component/kubelet", false, upward},
+		{"component/etcd", "component/kubelet", true, upward},
+		{"component/etcd", "component/addon/metrics", false, upward},
+		{"component/addon/metrics", "component/addon/dashboard", false, upward},
+		{"client/agent", "engine/run", false, upward},
+		{"helpers", "api/v1alpha1", false, unlisted},
+		{"cli", "util", false, unlisted},
+		{"cli", "machines/other", false, unlisted}, // an entry does not cover subpackages
+		{"cli", "engine/plan/plantest", false, testOnly},
+		{"cli", "engine/plan/plantest", true, ""},
+		{"engine/plan", "engine/plan/plantest", true, ""},
+		{"machines", "engine/plan/plantest", true, upward},
+		{"engine/plan/plantest", "engine/plan", false, ""},
+		{"engine/plan/plantest", "engine/run", false, upward},
+		{"resource/files", "resource/kinds", false, upward},
+		{"resource/files", "resource/kinds", true, ""},
 	} {
-		if got := upward([][2]string{{c.from, c.to}}); (len(got) > 0) != c.wrong {
-			t.Errorf("%s imports %s: %q", c.from, c.to, got)
+		file := sourceFile{dir: "internal/" + c.from, imports: []string{"internal/" + c.to}, isTest: c.isTest}
+		got := strings.Join(table.violations([]sourceFile{file}), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s imports %s (in a test: %t): got %q, want %q", c.from, c.to, c.isTest, got, c.want)
 		}
 	}
 }

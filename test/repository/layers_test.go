@@ -1,0 +1,41 @@
+package repository
+
+// layers lists the packages from top to bottom, one layer per line. A package may import only from lines below its own.
+// Names omit "internal/". "dir/*" stands for each package directly in dir that is not listed by name.
+//
+// A package whose name ends in "test" holds fakes and test helpers. Unless it is listed by name, it counts as part of
+// the tests of its parent directory.
+var layers = []string{
+	"test/* test/e2e/hosts tools/*",
+	"cmd/*",
+	"cli",
+	"ui/*",
+	"ui",
+	"converge",
+	"component/* component/addon/*",
+	"component",
+	"engine/run host/renewal",
+	"client/agent",
+	"engine/plan",
+	"resource/kinds resource/local",
+	"resource/container/*",
+	"resource/container/containerd",
+	"resource/*",
+	"resource/container resource/credential",
+	"resource/files",
+	"resource/systemd",
+	"resource",
+	"host/backup host/registry",
+	"client/kube client/etcd",
+	"client/ssh client/kube/capacity bundle/pull bundle/push machines",
+	"bundle/build bundle/pull/signature machines/inside",
+	"bundle bundle/own bundle/build/ask",
+	"bundle/own/*",
+	"cluster/source config/importer",
+	"cluster config/*",
+	"cluster/facts engine/event host/measure",
+	"cluster/rotation",
+	"cluster/pki api/v1alpha1/schema",
+	"api/v1alpha1",
+	"cluster/timing",
+}
