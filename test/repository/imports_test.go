@@ -70,15 +70,21 @@ func (l layering) checkImport(file sourceFile, imported string) error {
 			file.dir, imported)
 	case from.layer < 0 || to.layer < 0 || from.name == to.name || from.layer < to.layer:
 		return nil
-	case inTest && isResource(from.name) && isResource(to.name):
-		// The tests of a resource kind use the list of all kinds, and other kinds to prepare a host.
+	case inTest && testsMayImport(from.name, to.name):
 		return nil
+	case inTest:
+		return fmt.Errorf("the tests of %s import %s, which is not in a lower layer: move those tests to a higher "+
+			"package, or add the pair to upwardTestImports in %s", file.dir, imported, layersFile)
 	}
 	return fmt.Errorf("%s imports %s, which is not in a lower layer: move the shared code to a lower package, or "+
 		"put %q on a line above %q in %s", file.dir, imported, from.name, to.name, layersFile)
 }
 
-func isResource(name string) bool { return strings.HasPrefix(name+"/", "resource/") }
+func testsMayImport(from, to string) bool {
+	return slices.ContainsFunc(upwardTestImports, func(pair [2]string) bool {
+		return strings.HasPrefix(from+"/", pair[0]+"/") && strings.HasPrefix(to+"/", pair[1]+"/")
+	})
+}
 
 func TestImportsPointDown(t *testing.T) {
 	files := sourceFiles(t)

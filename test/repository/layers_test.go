@@ -16,6 +16,10 @@ var layers = []string{
 	"component",
 	"engine/run host/renewal",
 	"client/agent",
+	"host/server",
+	"host/gather",
+	"host/lock host/owned",
+	"client/agent/protocol",
 	"engine/plan",
 	"resource/kinds resource/local",
 	"resource/container/*",
@@ -38,4 +42,10 @@ var layers = []string{
 	"cluster/pki api/v1alpha1/schema",
 	"api/v1alpha1",
 	"cluster/timing",
+}
+
+// upwardTestImports lists the exceptions for tests: those in the first folder may import packages in the second.
+var upwardTestImports = [][2]string{
+	{"resource", "resource"},        // for the list of all kinds, and to prepare a host with other kinds
+	{"host/server", "client/agent"}, // to call the server as the workstation does
 }
