@@ -1,0 +1,149 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Apply applies a step's resources in order. The current resource is finished even if the client disconnects.
+func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error) {
+	done, err := a.begin()
+	if err != nil {
+		return err
+	}
+	defer done()
+	st, err := decodeStep(r.Step)
+	if err != nil {
+		return explainError(err)
+	}
+	env := a.env()
+	// Also interrupt waiting resources when the client cancels this call.
+	begins, end := context.WithCancel(a.begins)
+	defer end()
+	defer context.AfterFunc(s.Context(), end)()
+	env.Interrupted = begins.Done()
+	boot, err := owned.BootID(env)
+	if err != nil {
+		return explainError(err)
+	}
+	var found []owned.Found
+	// Record adopted resources even if a later one fails, because their original state is known only now.
+	defer func() {
+		if failed := a.owned.Adopt(found); err == nil {
+			err = explainError(failed)
+		}
+	}()
+	for _, each := range st.resources {
+		if err := a.stopReason(s); err != nil {
+			return err
+		}
+		id := each.ID()
+		ended := announce(env, s, id)
+		before, changed, err := a.applyResource(env, each, st.resources, boot)
+		ended()
+		if errors.Is(err, context.Canceled) && a.quit.Err() != nil {
+			return a.stopReason(s) // the agent is shutting down; the client did not cancel
+		}
+		if err != nil {
+			return explainError(fmt.Errorf("%s: %w", id, err))
+		}
+		if !changed && resource.Remembered(each) {
+			found = append(found, owned.Found{Resource: each, Observed: before})
+		}
+		_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: changed})
+	}
+	return nil
+}
+
+// applyResource applies a resource if it differs from the desired state, and verifies the result. It writes the host's
+// records before making the change.
+func (a *server) applyResource(env *resource.Env, r resource.Resource, step []resource.Resource,
+	boot string) (before resource.Observed, changed bool, err error) {
+	before, err = r.Observe(a.work, env)
+	if err != nil {
+		return before, false, err
+	}
+	if before.Blocked != "" {
+		return before, false, resource.BlockedError{Reason: before.Blocked}
+	}
+	pending, err := a.owned.Pending(r, boot)
+	if err != nil {
+		return before, false, err
+	}
+	changes := r.Diff(before)
+	if len(changes) == 0 && len(pending) == 0 {
+		return before, false, nil
+	}
+	if resource.Remembered(r) {
+		if err := a.owned.Add(r, before); err != nil {
+			return before, false, fmt.Errorf("recording the previous state: %w", err)
+		}
+	}
+	if resource.Triggers(changes) || len(pending) > 0 {
+		if err := a.owned.Mark(r.ID(), step, boot); err != nil {
+			return before, false, fmt.Errorf("recording pending restarts: %w", err)
+		}
+	}
+	if t, ok := r.(resource.Triggered); ok && len(pending) > 0 {
+		err = t.Fire(a.work, env, pending)
+	} else {
+		err = r.Apply(a.work, env, before)
+	}
+	if err != nil {
+		return before, false, err
+	}
+	if err := a.owned.Unmark(r.ID()); err != nil {
+		return before, false, err
+	}
+	now, err := r.Observe(a.work, env)
+	if err != nil {
+		return before, true, fmt.Errorf("verifying the result: %w", err)
+	}
+	if now.Blocked != "" {
+		return before, true, resource.BlockedError{Reason: now.Blocked}
+	}
+	if left := r.Diff(now); len(left) > 0 {
+		if e, ok := r.(resource.Explained); ok {
+			if why := e.WhyNot(a.work, env); why != "" {
+				return before, true, fmt.Errorf("applied, but the change does not persist: %s: %s", left[0], why)
+			}
+		}
+		return before, true,
+			fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it",
+				left[0])
+	}
+	return before, true, nil
+}
+
+// announce reports to the client that work on a resource starts, and forwards its progress messages until ended is
+// called.
+func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
+	forwarded := make(chan struct{})
+	// Progress messages are dropped if necessary, so that a resource never waits for the client.
+	messages := make(chan string, 1)
+	go func() {
+		defer close(forwarded)
+		for m := range messages {
+			_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.At, Message: m})
+		}
+	}()
+	env.Progress = func(message string) {
+		select {
+		case messages <- message:
+		default:
+		}
+	}
+	_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.Begin})
+	return func() {
+		env.Progress = nil
+		close(messages)
+		<-forwarded
+	}
+}

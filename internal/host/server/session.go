@@ -1,0 +1,172 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+)
+
+func (a *server) listenForBeats() {
+	timer := time.NewTimer(protocol.BeatTimeout)
+	defer timer.Stop()
+	for {
+		select {
+		case <-a.quit.Done():
+			return
+		case <-a.beat:
+			timer.Reset(protocol.BeatTimeout)
+		case <-timer.C:
+			a.quitting(fmt.Errorf("no heartbeat from the client for %s", protocol.BeatTimeout))
+			return
+		}
+	}
+}
+
+func (a *server) unlock() {
+	a.mu.Lock()
+	release := a.release
+	a.release = nil
+	a.mu.Unlock()
+	if release != nil {
+		release()
+	}
+}
+
+// Session receives heartbeats, answers lock requests and sends the agent's own requests, until either side ends the
+// session.
+func (a *server) Session(s grpc.ServerStream) error {
+	down := make(chan protocol.SessionDown)
+	a.mu.Lock()
+	if a.down != nil {
+		a.mu.Unlock()
+		return status.Error(codes.AlreadyExists, "a session is already open")
+	}
+	a.down = down
+	a.mu.Unlock()
+	ctx, cancel := context.WithCancel(s.Context())
+	var speaking sync.WaitGroup
+	speaking.Go(func() {
+		for {
+			select {
+			case m := <-down:
+				if s.SendMsg(&m) != nil {
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	defer speaking.Wait()
+	defer cancel()
+	for {
+		var m protocol.SessionUp
+		if err := s.RecvMsg(&m); err != nil {
+			a.quitting(errors.New("the session ended"))
+			return nil
+		}
+		select {
+		case a.beat <- struct{}{}:
+		default:
+		}
+		switch {
+		case m.Finish:
+			a.finish()
+		case m.Lock != nil:
+			answer := a.lock(*m.Lock)
+			answer.Answer = m.Question
+			if !a.send(ctx, answer) {
+				return nil
+			}
+		case m.Given != nil:
+			a.mu.Lock()
+			answer := a.asked[m.Given.Number]
+			delete(a.asked, m.Given.Number)
+			a.mu.Unlock()
+			if answer != nil {
+				answer <- *m.Given // the channel is buffered
+			}
+		case m.Unlock:
+			a.unlock()
+			if !a.send(ctx, protocol.SessionDown{Answer: m.Question, Unlocked: true}) {
+				return nil
+			}
+		}
+	}
+}
+
+func (a *server) lock(h protocol.Holder) protocol.SessionDown {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.release != nil {
+		return protocol.SessionDown{Locked: true}
+	}
+	release, busy, err := a.options.Lock.TryLock(h)
+	switch {
+	case err != nil:
+		return protocol.SessionDown{Failed: err.Error()}
+	case busy != nil:
+		return protocol.SessionDown{Busy: busy}
+	}
+	a.release = release
+	return protocol.SessionDown{Locked: true}
+}
+
+// send sends a message to the client, and reports whether it could.
+func (a *server) send(ctx context.Context, m protocol.SessionDown) bool {
+	a.mu.Lock()
+	down := a.down
+	a.mu.Unlock()
+	if down == nil {
+		return false
+	}
+	select {
+	case down <- m:
+		return true
+	case <-ctx.Done():
+		return false
+	case <-a.quit.Done():
+		return false
+	}
+}
+
+// requestKey requests a certificate or a secret from the client, and waits for the reply.
+func (a *server) requestKey(ctx context.Context, q protocol.KeyRequest) ([]byte, error) {
+	answer := make(chan protocol.KeyReply, 1)
+	a.mu.Lock()
+	a.number++
+	q.Number = a.number
+	a.asked[q.Number] = answer
+	a.mu.Unlock()
+	defer func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.asked, q.Number)
+	}()
+	what := "a certificate"
+	if q.Secret != "" {
+		what = "the secret " + q.Secret
+	}
+	if !a.send(ctx, protocol.SessionDown{Ask: &q}) {
+		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", what)
+	}
+	select {
+	case g := <-answer:
+		if g.Failed != "" {
+			return nil, fmt.Errorf("requesting %s: %s", what, g.Failed)
+		}
+		return g.Content, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-a.quit.Done():
+		return nil, fmt.Errorf("requesting %s: %w", what, context.Cause(a.quit))
+	}
+}
