@@ -1,0 +1,58 @@
+package main
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/kubewright/kubewright/"
+
+// linkedPackages returns the import paths of the packages in a program.
+func linkedPackages(t *testing.T, program string) []string {
+	t.Helper()
+	list := exec.Command("go", "list", "-deps", module+program)
+	list.Stderr = t.Output()
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	packages := strings.Fields(string(out))
+	if !slices.Contains(packages, module+"internal/host/server") {
+		t.Fatalf("%s does not link the agent's server", program)
+	}
+	return packages
+}
+
+// within reports whether pkg is one of roots, or below one.
+func within(pkg string, roots ...string) bool {
+	return slices.ContainsFunc(roots, func(root string) bool { return strings.HasPrefix(pkg+"/", root+"/") })
+}
+
+// The agent is uploaded to every host and runs as root, so it must not contain the workstation's code.
+func TestAgentLinksOnlyHostCode(t *testing.T) {
+	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent") {
+		name := strings.TrimPrefix(pkg, module)
+		if within(name, "internal/bundle/own", "internal/client/agent/protocol", "internal/engine/plan") {
+			continue
+		}
+		if within(name, "cmd/kubewright", "distro", "internal/bundle", "internal/cli", "internal/client/agent",
+			"internal/client/ssh", "internal/component", "internal/config", "internal/engine", "internal/inspect",
+			"internal/machines", "internal/operation", "internal/ui",
+			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto", "golang.org/x/crypto/ssh",
+			"k8s.io/client-go/kubernetes") {
+			t.Errorf("the agent links %s", name)
+		}
+	}
+}
+
+func TestProgramsLinkNoTestHelpers(t *testing.T) {
+	for _, program := range []string{"cmd/kubewright", "cmd/kubewright-agent"} {
+		for _, pkg := range linkedPackages(t, program) {
+			if strings.HasPrefix(pkg, module) && strings.HasSuffix(pkg, "test") {
+				t.Errorf("%s links %s", program, pkg)
+			}
+		}
+	}
+}

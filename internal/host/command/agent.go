@@ -1,0 +1,85 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/host/gather"
+	"github.com/kubewright/kubewright/internal/host/lock"
+	"github.com/kubewright/kubewright/internal/host/server"
+	"github.com/kubewright/kubewright/internal/resource/local"
+)
+
+// serveAgent runs the agent for the duration of an SSH session. The operand is the session's token.
+func serveAgent(ctx context.Context, operands []string) error {
+	// An agent runs for seconds and uses a few megabytes. Less frequent garbage collection costs little memory
+	// and saves a tenth of its CPU time.
+	debug.SetGCPercent(400)
+	if os.Geteuid() != 0 {
+		return errors.New("the agent was not started as root")
+	}
+	// The agent detects the end of the session by EOF on standard input, and then finishes the work in
+	// progress. Neither SIGHUP nor a write to the closed connection (SIGPIPE) may kill it meanwhile. The
+	// signals are caught rather than ignored, because child processes would inherit an ignored signal.
+	discarded := make(chan os.Signal, 1)
+	signal.Notify(discarded, syscall.SIGHUP, syscall.SIGPIPE)
+	if err := os.Chdir("/"); err != nil {
+		return err
+	}
+	stream, err := takeStdio()
+	if err != nil {
+		return err
+	}
+	// Install the agent binary before sending the greeting, because afterwards the client may be deleting the
+	// agent's directory.
+	if err := server.Install(ctx, protocol.Home); err != nil {
+		fmt.Fprintln(os.Stderr, "Warning:", err)
+	}
+	if _, err := fmt.Fprintf(stream, "\n%s %s\n", protocol.Magic, operands[0]); err != nil {
+		return err
+	}
+	machine, err := local.New("/")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = machine.Close() }()
+	return server.Serve(ctx, stream, server.ServeOptions{Env: *machine.Env(), Facts: gather.Facts,
+		Lock: lock.File{}})
+}
+
+// takeStdio returns a stream that has exclusive use of standard input and output. Any other writes to standard output
+// go to standard error from then on.
+func takeStdio() (io.ReadWriteCloser, error) {
+	var s stdio
+	for fd, f := range map[int]**os.File{0: &s.in, 1: &s.out} {
+		taken, err := syscall.Dup(fd)
+		if err != nil {
+			return nil, err
+		}
+		syscall.CloseOnExec(taken)
+		// In non-blocking mode, closing the stream interrupts a pending read.
+		if err := syscall.SetNonblock(taken, true); err != nil {
+			return nil, err
+		}
+		*f = os.NewFile(uintptr(taken), []string{"stdin", "stdout"}[fd])
+	}
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = null.Close() }()
+	return s, errors.Join(syscall.Dup3(int(null.Fd()), 0, 0), syscall.Dup3(2, 1, 0))
+}
+
+type stdio struct{ in, out *os.File }
+
+func (s stdio) Read(b []byte) (int, error)  { return s.in.Read(b) }
+func (s stdio) Write(b []byte) (int, error) { return s.out.Write(b) }
+func (s stdio) Close() error                { return errors.Join(s.in.Close(), s.out.Close()) }

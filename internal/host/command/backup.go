@@ -1,0 +1,31 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// takeBackup takes a scheduled backup on a control plane node.
+func takeBackup(ctx context.Context, _ []string) error {
+	h, err := etcdmember.BackupHost(logProgress)
+	if err != nil {
+		return err
+	}
+	_, err = h.Take(ctx, false)
+	return err
+}
+
+// testBackup runs a scheduled restore test on a control plane node.
+func testBackup(ctx context.Context, _ []string) error {
+	h, err := etcdmember.BackupHost(logProgress)
+	if err != nil {
+		return err
+	}
+	return h.Test(ctx, false)
+}
+
+// logProgress writes to standard error, which systemd sends to the journal.
+func logProgress(text string) { fmt.Fprintln(os.Stderr, text) }

@@ -1,0 +1,41 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+
+	"github.com/kubewright/kubewright/internal/host/lock"
+	"github.com/kubewright/kubewright/internal/host/renewal"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/local"
+)
+
+// renewCertificates renews the certificates that are due on this host.
+func renewCertificates(ctx context.Context, _ []string) error {
+	return withHost(func(env *resource.Env) error { return renewal.Run(ctx, env, lock.File{}) })
+}
+
+// signCertificate answers another host's renewal request, on the connection that systemd accepted.
+func signCertificate(context.Context, []string) error {
+	return withHost(func(env *resource.Env) error {
+		conn, err := net.FileConn(os.Stdin)
+		if err != nil {
+			return fmt.Errorf("expected a connection from systemd as standard input: %w", err)
+		}
+		return renewal.Serve(env, conn)
+	})
+}
+
+// withHost calls do with the interface to this host.
+func withHost(do func(*resource.Env) error) error {
+	machine, err := local.New("/")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = machine.Close() }()
+	env := machine.Env()
+	env.Progress = logProgress
+	return do(env)
+}
