@@ -34,13 +34,22 @@ MINUTES ?= 60
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "%-12s %s\n", $$1, $$2}' Makefile
 
+# The end-to-end tests set BIN to build their own copies of the programs.
+BIN = bin
+GOBUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w"
+
 .PHONY: build
-build: ## build bin/kubewright
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w" -o bin/kubewright ./cmd/kubewright
+build: agent ## build bin/kubewright, with the agent embedded
+	$(GOBUILD) -tags=embedagent -o $(BIN)/kubewright ./cmd/kubewright
+
+.PHONY: agent
+agent:
+	$(GOBUILD) -o cmd/kubewright/embedded/agent.bin ./cmd/kubewright-agent
 
 .PHONY: build-quick
 build-quick: ## build bin/kubewright-quick, which has shorter waits and is for tests only
-	CGO_ENABLED=0 $(GO) build -trimpath -tags=quick -ldflags="-s -w" -o bin/kubewright-quick ./cmd/kubewright
+	$(GOBUILD) -tags=quick -o cmd/kubewright/embedded/agent-quick.bin ./cmd/kubewright-agent
+	$(GOBUILD) -tags=quick,embedagent -o $(BIN)/kubewright-quick ./cmd/kubewright
 
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin

@@ -36,6 +36,7 @@ type Options struct {
 	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
 	Stall         time.Duration // maximum time without data from a server
 	Program       string        // path of the kubewright binary
+	Agent         string        // content of the agent's binary; if set, the bundle holds it instead of Program
 	Status        func(Status)  // optional; called serially, at the start and after each download
 }
 
@@ -105,7 +106,7 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	}
 	p.client = newClient(p.trust.cas, p.Stall)
 	defer p.client.transport.CloseIdleConnections()
-	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle includes the running binary
+	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle includes the running binary or its agent
 	if p.assembly, err = build.NewAssembly(ctx, p.store, p.Options.Options); err != nil {
 		return nil, err
 	}
@@ -115,6 +116,12 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
+	if p.Agent != "" {
+		p.Program = filepath.Join(temp, "kubewright-agent")
+		if err := os.WriteFile(p.Program, []byte(p.Agent), 0o600); err != nil {
+			return nil, err
+		}
+	}
 	parts, err := p.parts(ctx, temp)
 	if err != nil {
 		return nil, err

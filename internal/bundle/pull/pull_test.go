@@ -170,6 +170,15 @@ func TestPull(t *testing.T) {
 	if now, _ := r.Bundle.Program("cni"); now.Content == before.Content || r.Replaced != b.Digest {
 		t.Error("changing a member binary did not change the program and the bundle")
 	}
+
+	agent, err := os.ReadFile("/bin/true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.Agent = string(agent)
+	if r := runPull(t, store, o, ""); r.Bundle.Digest != b.Digest {
+		t.Error("the bundle does not hold the embedded agent in place of the program")
+	}
 }
 
 // changing returns a Change that applies change to responses whose path matches pattern.

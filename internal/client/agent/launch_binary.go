@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -19,10 +20,11 @@ type Binary struct {
 	Size     int64  // bytes
 	Platform string // target platform, for example "linux/amd64"
 
-	file *os.File
-	once sync.Once
-	gz   []byte
-	err  error
+	file  io.ReaderAt
+	close func() error
+	once  sync.Once
+	gz    []byte
+	err   error
 }
 
 // OpenBinary opens the executable at path. An empty path means the running executable, even if it has since been
@@ -40,10 +42,19 @@ func OpenBinary(path string) (*Binary, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the agent binary: %w", err)
 	}
-	b := &Binary{file: f}
+	b := &Binary{file: f, close: f.Close}
 	if err := b.read(); err != nil {
 		_ = f.Close()
 		return nil, fmt.Errorf("reading the agent binary %s: %w", path, err)
+	}
+	return b, nil
+}
+
+// NewBinary returns the executable with the given content.
+func NewBinary(content string) (*Binary, error) {
+	b := &Binary{file: strings.NewReader(content), close: func() error { return nil }}
+	if err := b.read(); err != nil {
+		return nil, fmt.Errorf("reading the embedded agent binary: %w", err)
 	}
 	return b, nil
 }
@@ -69,8 +80,8 @@ func (b *Binary) read() error {
 	return nil
 }
 
-// Close closes the file.
-func (b *Binary) Close() error { return b.file.Close() }
+// Close closes the file, if there is one.
+func (b *Binary) Close() error { return b.close() }
 
 // spaceNeeded returns the disk space that the binary needs on a host, in bytes and with a margin.
 func (b *Binary) spaceNeeded() int64 { return b.Size + 1<<20 }

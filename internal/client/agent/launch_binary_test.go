@@ -16,6 +16,39 @@ func TestBinary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkBinary(t, b)
+	script := filepath.Join(t.TempDir(), "script")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{script, script + ".none"} {
+		if _, err := OpenBinary(path); err == nil {
+			t.Errorf("OpenBinary(%s) succeeded, want an error", path)
+		}
+	}
+}
+
+func TestEmbeddedBinary(t *testing.T) {
+	content, err := os.ReadFile("/bin/sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := NewBinary(string(content))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sum := sha256.Sum256(content); b.Digest != hex.EncodeToString(sum[:]) {
+		t.Errorf("Digest = %s, want %x", b.Digest, sum)
+	}
+	checkBinary(t, b)
+	if _, err := NewBinary("#!/bin/sh\n"); err == nil {
+		t.Error("NewBinary accepts a script")
+	}
+}
+
+// checkBinary checks that the uploads of b match its size and digest, and closes it.
+func checkBinary(t *testing.T, b *Binary) {
+	t.Helper()
 	defer func() { _ = b.Close() }()
 	if b.Platform != "linux/"+runtime.GOARCH {
 		t.Errorf("Platform = %s", b.Platform)
@@ -36,15 +69,6 @@ func TestBinary(t *testing.T) {
 		n, err := io.Copy(hash, r)
 		if err != nil || n != b.Size || hex.EncodeToString(hash.Sum(nil)) != b.Digest || counted.n != size {
 			t.Errorf("compressed %t: %d bytes of %d (%d of %d sent), %v", compressed, n, b.Size, counted.n, size, err)
-		}
-	}
-	script := filepath.Join(t.TempDir(), "script")
-	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{script, script + ".none"} {
-		if _, err := OpenBinary(path); err == nil {
-			t.Errorf("OpenBinary(%s) succeeded, want an error", path)
 		}
 	}
 }
