@@ -49,6 +49,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 		b.Fatal(err)
 	}
 	o := newOperator(b, f, "")
+	b.Setenv(prepareAgent, buildAgent(b))
 	playbook := newPlaybook(b, o)
 	took := map[string][]cost{}
 	measure := func(what string, cmd *exec.Cmd) { took[what] = append(took[what], o.cost(b, cmd)) }
@@ -290,9 +291,10 @@ func (p playbook) command() *exec.Cmd {
 	return cmd
 }
 
-// The environment variable that makes TestPrepareHosts run a command.
+// The environment variables that give TestPrepareHosts the command to run and the path of the agent.
 const (
 	prepareDoing = "KUBEWRIGHT_E2E_PREPARE"
+	prepareAgent = "KUBEWRIGHT_E2E_AGENT"
 )
 
 // prepare returns a command that acts like kubewright but only prepares hosts.
@@ -300,7 +302,8 @@ func (o operator) prepare(doing string) *exec.Cmd {
 	like := o.command()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestPrepareHosts$", "-test.v=false")
 	cmd.Dir = o.dir
-	cmd.Env = append(like.Env, "KUBEWRIGHT="+kubewright, prepareDoing+"="+doing)
+	cmd.Env = append(like.Env, "KUBEWRIGHT="+kubewright, prepareDoing+"="+doing,
+		prepareAgent+"="+os.Getenv(prepareAgent))
 	return cmd
 }
 
@@ -340,7 +343,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	if len(all) == 0 {
 		return fmt.Errorf("no bundle found; run make bundles")
 	}
-	binary, err := agent.OpenBinary(kubewright)
+	binary, err := agent.OpenBinary(os.Getenv(prepareAgent))
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,8 @@ func (o operator) trustKeys(t testing.TB) {
 // hostsOnly returns an operator whose program only prepares hosts. Tests that need no cluster run much faster with it.
 func (o operator) hostsOnly(t testing.TB) operator {
 	t.Helper()
-	o.program = buildProgram(t, "./hosts")
+	buildAgent(t)
+	o.program = buildProgram(t, "./hosts", "embedagent")
 	return o
 }
 

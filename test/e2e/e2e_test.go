@@ -52,13 +52,42 @@ func testMain(m *testing.M) (int, error) {
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		kubewright = filepath.Join(dir, "kubewright")
-		build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", kubewright, "../../cmd/kubewright")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return 1, fmt.Errorf("building kubewright: %w\n%s", err, out)
+		if err := runMake("build", "BIN="+dir); err != nil {
+			return 1, err
 		}
 	}
 	return m.Run(), nil
+}
+
+// runMake runs make in the root of the repository. Unlike go build, it embeds the agent as users get it.
+func runMake(args ...string) error {
+	if out, err := exec.Command("make", append([]string{"-C", "../.."}, args...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("make %s: %w\n%s", strings.Join(args, " "), err, out)
+	}
+	return nil
+}
+
+// buildQuick builds the kubewright with shorter waits, and returns its path.
+func buildQuick(t testing.TB) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := runMake("build-quick", "BIN="+dir); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(dir, "kubewright-quick")
+}
+
+// buildAgent builds the agent that the tag "embedagent" embeds, and returns its absolute path.
+func buildAgent(t testing.TB) string {
+	t.Helper()
+	if err := runMake("agent"); err != nil {
+		t.Fatal(err)
+	}
+	path, err := filepath.Abs("../../cmd/kubewright/embedded/agent.bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // buildProgram builds a Go main package with build tags, and returns the path of the program.

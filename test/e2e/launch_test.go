@@ -50,7 +50,7 @@ func newLauncher(t *testing.T, f fixture) *launcher {
 		t.Fatal(err)
 	}
 	t.Cleanup(dialer.Close)
-	binary, err := agent.OpenBinary(kubewright)
+	binary, err := agent.OpenBinary(buildAgent(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +390,7 @@ func TestLaunch(t *testing.T) {
 			return done, c
 		}
 		// The client closes the connection, and the remote shell sees the end of its input.
-		done, c := start("10mbit")
+		done, c := start("5mbit")
 		c.Close()
 		cut := func(err error) {
 			t.Helper()
@@ -403,12 +403,25 @@ func TestLaunch(t *testing.T) {
 		cut(<-done)
 		l.leavesNothing()
 		// The remote shell is killed and cannot clean up, so the next one must.
-		done, _ = start("10mbit")
+		done, _ = start("5mbit")
 		on("pkill -KILL -u ops")
 		cut(<-done)
 		on(uploading)
 		f.machines(t, "limit", l.machine, "none")
 		l.works("ops", "ops")
+	})
+	// A kubewright from a plain "go build" has no embedded agent, and uploads itself.
+	t.Run("kubewright as the agent", func(t *testing.T) {
+		l, _ := l.with(t)
+		self, err := agent.OpenBinary(kubewright)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = self.Close() }()
+		l.binary = self
+		if r := l.works("admin", ""); !r.uploaded() {
+			t.Error("nothing uploaded")
+		}
 	})
 	t.Run("a crash is explained", func(t *testing.T) {
 		l, on := l.with(t)

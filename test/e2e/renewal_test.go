@@ -71,7 +71,7 @@ func TestRenewal(t *testing.T) {
 // certificates last 10 minutes, which only the binary built with the tag "quick" accepts.
 func TestUntouched(t *testing.T) {
 	o := renewalMachines(t, "untouched", 2)
-	o.program = buildProgram(t, "../../cmd/kubewright", "quick")
+	o.program = buildQuick(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
 		o.fileWith(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"})+"certificates: {validity: 10m}\n")
 	o.must(t, "apply", "--yes")

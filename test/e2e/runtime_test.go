@@ -183,11 +183,11 @@ func (o operator) cniStatus(t *testing.T) {
 	o.kube(t, "wait node/m2 --for=condition=Ready --timeout=1m")
 }
 
-// cniDelegation calls the CNI plugin directly, because containerd never sends GC. It uses the plugin in the kubewright
+// cniDelegation calls the CNI plugin directly, because containerd never sends GC. It uses the plugin in the agent's
 // binary, because the bundle's may be older.
 func (o operator) cniDelegation(t *testing.T) {
 	dir := t.TempDir()
-	must(t, "cp", kubewright, dir+"/flannel")
+	must(t, "cp", buildAgent(t), dir+"/flannel")
 	o.copyTo(t, "m2", dir, "/root/cni")
 	o.on(t, "m2", "ip netns add test")
 	defer o.on(t, "m2", "ip netns delete test; ip link delete test0")
