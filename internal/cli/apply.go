@@ -94,7 +94,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		}
 	}
 	nothing := false
-	err = w.Apply(c.Context(), func(p *plan.Plan) error {
+	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
 		if err := checkSaved(p, in.saved); err != nil {
 			return err
@@ -110,7 +110,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)
 	})
 	if err == nil && f.output == "json" {
-		for _, next := range w.ToInstall() {
+		for _, next := range toInstall {
 			w.event(event.Event{Kind: event.Note, Message: next.String()})
 		}
 	}
@@ -121,7 +121,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 			ui.Seconds(time.Since(start)), w.runID)
 		// The components that the user must still install are printed last, to be seen. An empty plan has already
 		// listed them.
-		for _, next := range w.ToInstall() {
+		for _, next := range toInstall {
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 		}
 	}

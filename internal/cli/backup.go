@@ -69,7 +69,7 @@ func newBackupNow(components Components) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
 			start := time.Now()
-			i, uncopied, err := w.TakeBackup(c.Context())
+			i, uncopied, err := converge.TakeBackup(c.Context(), w.Session)
 			if err != nil {
 				return err
 			}
@@ -97,7 +97,7 @@ func newBackupList(components Components) *cobra.Command {
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
-			all, unreachable := w.Backups(c.Context())
+			all, unreachable := converge.ListBackups(c.Context(), w.Session)
 			w.Close()
 			if all == nil {
 				all = []converge.KeptBackup{}
@@ -156,7 +156,7 @@ func newBackupShow(components Components) *cobra.Command {
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
-			k, err := w.Backup(c.Context(), orNewest(args))
+			k, err := converge.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
@@ -238,7 +238,7 @@ that it is intact.`,
 			if len(args) > 0 {
 				name = args[0]
 			}
-			if err := w.TestBackup(c.Context(), name); err != nil {
+			if err := converge.TestBackup(c.Context(), w.Session, name); err != nil {
 				return err
 			}
 			w.Close()

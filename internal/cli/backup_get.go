@@ -27,7 +27,7 @@ func newBackupGet(components Components) *cobra.Command {
 	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
-			k, err := w.Backup(c.Context(), orNewest(args))
+			k, err := converge.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path s
 		return err
 	}
 	defer func() { _ = file.Cleanup() }()
-	if err := w.GetBackup(ctx, k, func() (io.Writer, error) {
+	if err := converge.GetBackup(ctx, w.Session, k, func() (io.Writer, error) {
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
 	}); err != nil {
@@ -89,7 +89,7 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 	if err != nil {
 		return i, nil, err
 	}
-	k, err := w.BackupWithKeys(ctx, name, keys)
+	k, err := converge.FindBackupWithKeys(ctx, w.Session, name, keys)
 	if err != nil {
 		return i, nil, err
 	}

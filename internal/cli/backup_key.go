@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -89,7 +90,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 		return usageError{fmt.Errorf("%s: %w", path, err)}
 	}
 	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
-		signer, err := w.BackupSigner(c.Context())
+		signer, err := converge.BackupSigner(c.Context(), w.Session)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/converge"
 )
 
 func newBackupOpen(components Components) *cobra.Command {
@@ -47,7 +49,7 @@ To restore a single object, use "kubewright backup recover".`,
 			command = []string{shell}
 		}
 		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
-			return w.OpenBackup(c.Context(), orNewest(args), func(name string, kubeconfig []byte) error {
+			return converge.OpenBackup(c.Context(), w.Session, orNewest(args), func(name string, kubeconfig []byte) error {
 				w.view.Pause()
 				defer w.view.Resume()
 				return runInBackup(c, name, kubeconfig, command)

@@ -34,7 +34,7 @@ requests its original volume; whether that volume still exists depends on your s
 			return usageError{errors.New("expected KIND/NAME, such as deployment/web")}
 		}
 		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
-			made, err := w.Recover(c.Context(), *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
+			made, err := converge.RecoverObject(c.Context(), w.Session, *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
 				Namespace: *namespace})
 			if len(made) == 0 && err != nil {
 				return err

@@ -47,7 +47,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 				return err
 			}
 			defer w.Close()
-			list, err := w.Certificates(c.Context(), f.onlyHost)
+			list, err := converge.Certificates(c.Context(), w.Session, f.onlyHost)
 			if err != nil {
 				return err
 			}

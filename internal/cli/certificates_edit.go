@@ -43,7 +43,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			if err != nil {
 				return nil, err
 			}
-			keys, err := w.KnownKeys()
+			keys, err := converge.KnownKeys(w.Session)
 			w.Close()
 			if err != nil {
 				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)

@@ -51,7 +51,7 @@ value, message, remedy). An outcome is pass, warn, fail or unknown.`,
 				return err
 			}
 			defer w.Close()
-			s, err := w.Check(c.Context(), w.noBundle)
+			s, err := converge.RunChecks(c.Context(), w.Session, w.apply, w.noBundle)
 			if err != nil {
 				return err
 			}

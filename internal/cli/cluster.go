@@ -98,7 +98,9 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 type clusterSession struct {
 	*converge.Session
 	cluster *cluster.Cluster
-	bundle  *bundle.Bundle // bundle is nil if the command needs no bundle.
+	// apply is the operation that makes the cluster match the file.
+	apply  converge.ApplyOperation
+	bundle *bundle.Bundle // bundle is nil if the command needs no bundle.
 	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
 	noBundle string
 	saved    plan.Saved // metadata to store with a saved plan
@@ -198,8 +200,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	} else if f.onlyControlPlanes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
-	o := converge.Options{Cluster: w.cluster, File: in.content, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst,
-		Force: f.force}
+	o := converge.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force}
+	w.apply.File = in.content
 	if f.store != "" {
 		err := f.openBundle(ctx, w, in, &o)
 		if err != nil && (!f.bundleOptional || errors.As(err, &usageError{}) || ctx.Err() != nil) {
@@ -342,8 +344,9 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in inp
 	}
 	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
 		Kubernetes: w.bundle.Kubernetes, Bundle: w.bundle.Digest}
-	o.Components, o.Blobs, o.Kubernetes = f.components(w.bundle), storeBlobs{store}, w.bundle.Kubernetes
-	o.Bundles, _ = store.List(ctx) // an unreadable bundle is reported only if it is needed
+	o.Blobs = storeBlobs{store}
+	w.apply.Components, w.apply.Kubernetes = f.components(w.bundle), w.bundle.Kubernetes
+	w.apply.Bundles, _ = store.List(ctx) // an unreadable bundle is reported only if it is needed
 	return nil
 }
 

@@ -50,7 +50,7 @@ of "kubewright status" and "kubewright check".`,
 				return err
 			}
 			defer w.Close()
-			d, err := w.Diagnose(c.Context(), w.noBundle)
+			d, err := converge.Diagnose(c.Context(), w.Session, w.apply, w.noBundle)
 			if err != nil {
 				return err
 			}

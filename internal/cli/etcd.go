@@ -65,7 +65,7 @@ command again.`,
 				of = facts.EventsEtcd
 			}
 			var unreachable []string
-			err = w.RecoverEtcd(c.Context(), w.bundle, of, from, func(r converge.EtcdRecovery) error {
+			err = converge.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from, func(r converge.EtcdRecovery) error {
 				unreachable = r.Unreachable
 				w.view.Pause()
 				defer w.view.Resume()

@@ -83,7 +83,7 @@ func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSes
 	lines := json.NewEncoder(c.OutOrStdout())
 	source := ""
 	for {
-		found, err := w.Log(ctx, of)
+		found, err := converge.ReadLog(ctx, w.Session, of)
 		switch {
 		case ctx.Err() != nil && follow:
 			return nil // an interrupt is the normal way to end --follow

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -36,7 +37,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		}
 		defer w.Close()
 		already := ""
-		err = unknownNode(w.Cordon(c.Context(), args[0], cordoned, func(p *plan.Plan) error {
+		err = unknownNode(converge.Cordon(args[0], cordoned).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 			if p.Empty() {
 				already = " already"
 			}

@@ -55,7 +55,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			}
 			defer w.Close()
 			nothing := false
-			err = w.Drain(c.Context(), name, timeout, func(p *plan.Plan) error {
+			err = converge.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 				if nothing = p.Empty(); nothing || f.output == "json" {
 					return nil
 				}

@@ -142,7 +142,7 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 		return nil, failedError{fmt.Errorf("%s was updated, but planning failed: %w", in.name, err)}
 	}
 	defer w.Close()
-	return w.Plan(c.Context())
+	return w.Plan(c.Context(), w.apply)
 }
 
 // showEdited prints the diff of the cluster file and, optionally, the commands to run next.

@@ -61,7 +61,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				return err
 			}
 			defer w.Close()
-			p, err := w.Plan(c.Context())
+			p, err := w.Plan(c.Context(), w.apply)
 			if err != nil {
 				return err
 			}

@@ -63,9 +63,9 @@ the result to a new file, pass --out.`,
 			defer w.Close()
 			var r converge.StoredConfig
 			if healthy {
-				r, err = w.LastHealthy(c.Context())
+				r, err = converge.LastHealthy(c.Context(), w.Session)
 			} else {
-				r, err = w.StoredConfig(c.Context(), host, false)
+				r, err = converge.ReadStoredConfig(c.Context(), w.Session, host, false)
 			}
 			if err != nil {
 				return err

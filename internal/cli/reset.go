@@ -58,7 +58,7 @@ resume.`,
 			defer w.Close()
 			names := args
 			if all {
-				names = w.ResettableHosts()
+				names = converge.ResettableHosts(w.Session)
 			}
 			err = reset(c, w, names, forget, !yes)
 			w.end(err)
@@ -87,7 +87,7 @@ resume.`,
 // reset uninstalls Kubernetes from the given hosts or, with --forget, only stops tracking them. It optionally asks for
 // confirmation first.
 func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm bool) error {
-	known := w.ResettableHosts()
+	known := converge.ResettableHosts(w.Session)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return usageError{fmt.Errorf(
@@ -111,7 +111,7 @@ func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm 
 		}
 	}
 	if forget {
-		return w.Forget(c.Context(), names)
+		return converge.Forget{Hosts: names}.Run(c.Context(), w.Session)
 	}
-	return w.Reset(c.Context(), names)
+	return converge.Reset{Hosts: names}.Run(c.Context(), w.Session)
 }

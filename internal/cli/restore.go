@@ -64,7 +64,7 @@ restore, run the command again.`,
 				return err
 			}
 			defer w.Close()
-			err = restore(c, w, args[0], keys, func(r converge.RestorePreview) error {
+			err = restore(c, w, args[0], keys, f.force, func(r converge.RestorePreview) error {
 				w.view.Pause()
 				defer w.view.Resume()
 				if f.output == "text" {
@@ -117,16 +117,19 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 }
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
-func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile,
+func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, force bool,
 	ask func(converge.RestorePreview) error) error {
-	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
+	if begun := converge.InterruptedRestore(w.Session); name == converge.Newest && begun != "" {
 		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
-	from := func(path string) error { return w.Restore(c.Context(), w.bundle, path, keys, ask) }
+	from := func(path string) error {
+		r := converge.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Force: force}
+		return r.Run(c.Context(), w.Session, ask)
+	}
 	if isFile(name) {
 		return from(name)
 	}
-	k, err := w.BackupWithKeys(c.Context(), name, keys)
+	k, err := converge.FindBackupWithKeys(c.Context(), w.Session, name, keys)
 	if err != nil {
 		return err
 	}

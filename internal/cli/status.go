@@ -73,7 +73,7 @@ more.`,
 			if watch {
 				return watchStatus(c, f.output, w, interval)
 			}
-			s, err := w.Status(c.Context())
+			s, err := converge.CollectStatus(c.Context(), w.Session)
 			if err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.
 	} else {
 		w.view.Close() // the progress display would overwrite the output
 	}
-	err := w.Watch(c.Context(), every, begin, show)
+	err := converge.Watch(c.Context(), w.Session, every, begin, show)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -90,7 +91,7 @@ const runsKept = 5
 func gather(ctx context.Context, a *archive, w *clusterSession, in input) error {
 	a.passwords = w.cluster.Passwords()
 	a.addConfiguration("cluster.yaml", in.content)
-	d, err := w.Diagnose(ctx, w.noBundle)
+	d, err := converge.Diagnose(ctx, w.Session, w.apply, w.noBundle)
 	if err != nil {
 		return err
 	}
@@ -152,7 +153,7 @@ type archiveFile struct {
 func collectLogs(ctx context.Context, w *clusterSession, host string) []archiveFile {
 	limited, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	logs, err := w.Logs(limited, host)
+	logs, err := converge.ReadLogs(limited, w.Session, host)
 	if err != nil {
 		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
 	}

@@ -37,8 +37,8 @@ type Context struct {
 	// Leaves is the software bundle of the old version, during the stage of a minor upgrade that only a restore from
 	// backup can undo. It is nil otherwise.
 	Leaves *bundle.Bundle
-	// Begin returns the conditions for the first step on a host. It may be nil.
-	Begin func(host string) []plan.Condition
+	// FirstStep names the step that precedes the components' steps on every host. It may be empty.
+	FirstStep string
 	// Running reports whether any host has a record that the cluster was bootstrapped.
 	Running bool
 	// Executor is the control plane host that makes cluster-wide requests to the Kubernetes API. The API field
@@ -82,10 +82,10 @@ type Restore struct {
 
 // First returns the conditions that the first step on a host must wait for.
 func (c Context) First(host string) []plan.Condition {
-	if c.Begin == nil {
+	if c.FirstStep == "" {
 		return nil
 	}
-	return c.Begin(host)
+	return []plan.Condition{plan.After(plan.StepID{Host: host, Name: c.FirstStep})}
 }
 
 // With returns the reachable hosts that have a role.

@@ -91,7 +91,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		if len(h.InternalAddresses) == 0 {
 			c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -102,7 +102,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 		}
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	steps, problems := Standard(everything())(w)
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)

@@ -42,15 +42,15 @@ func (k KeptBackup) Check(a *backup.Archive) (warning string, err error) {
 
 func (k KeptBackup) selectable() bool { return k.trust.Selectable(k.Verdict) }
 
-// Backups lists the backups on control planes and in stores, and returns a reason for each place that could not be
+// ListBackups lists the backups on control planes and in stores, and returns a reason for each place that could not be
 // queried. The backups that "newest" may select come first, then all others; each group is sorted from new to old.
 // Stores are queried from the workstation.
-func (s *Session) Backups(ctx context.Context) (all []KeptBackup, unreachable []string) {
-	return s.listBackups(ctx, backup.KeyFile{})
+func ListBackups(ctx context.Context, s *Session) (all []KeptBackup, unreachable []string) {
+	return listBackupsWithKeys(ctx, s, backup.KeyFile{})
 }
 
-func (s *Session) listBackups(ctx context.Context, keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
-	reports, unreachable := s.backupReports(ctx)
+func listBackupsWithKeys(ctx context.Context, s *Session, keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
+	reports, unreachable := backupReports(ctx, s)
 	trust := keys.Trust()
 	var copies []KeptBackup
 	for _, r := range reports {
@@ -62,14 +62,14 @@ func (s *Session) listBackups(ctx context.Context, keys backup.KeyFile) (all []K
 			copies = append(copies, KeptBackup{Info: i, Hosts: []string{r.host}})
 		}
 	}
-	for _, store := range s.o.Cluster.Stores {
+	for _, store := range s.Cluster().Stores {
 		list, err := backups.StoreOf(store).List(ctx)
 		if err != nil {
 			unreachable = append(unreachable, err.Error())
 			continue
 		}
 		for _, i := range list {
-			if i.Cluster == s.o.Cluster.Name {
+			if i.Cluster == s.Cluster().Name {
 				copies = append(copies, KeptBackup{Info: i, Stores: []string{store.Name}})
 			}
 		}
@@ -84,16 +84,16 @@ type backupReport struct {
 }
 
 // backupReports queries all control planes, and returns a reason for each that fails.
-func (s *Session) backupReports(ctx context.Context) (reports []backupReport, unreachable []string) {
-	report := backups.Report(s.o.Cluster)
+func backupReports(ctx context.Context, s *Session) (reports []backupReport, unreachable []string) {
+	report := backups.Report(s.Cluster())
 	hosts, missing := s.fileHosts()
-	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
+	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
 		if _, answered := hosts[h.Name]; !answered {
 			unreachable = append(unreachable, missing[h.Name])
 			continue
 		}
 		r := backupReport{host: h.Name}
-		client, err := s.fleet.connected(ctx, h.Name)
+		client, err := s.Fleet().connected(ctx, h.Name)
 		if err == nil {
 			var found resource.Found
 			if found, err = client.Look(ctx, []resource.Report{report}); err == nil {
@@ -112,8 +112,8 @@ func (s *Session) backupReports(ctx context.Context) (reports []backupReport, un
 }
 
 // BackupSigner returns the public key that verifies the cluster's backups.
-func (s *Session) BackupSigner(ctx context.Context) (backup.Signer, error) {
-	reports, unreachable := s.backupReports(ctx)
+func BackupSigner(ctx context.Context, s *Session) (backup.Signer, error) {
+	reports, unreachable := backupReports(ctx, s)
 	for _, r := range reports {
 		if r.Signing && r.Signer != "" {
 			return r.Signer, nil
@@ -163,17 +163,17 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 	return all
 }
 
-// Backup finds a backup by its name, or the newest one for Newest. It refuses a backup with an invalid signature.
-func (s *Session) Backup(ctx context.Context, name string) (KeptBackup, error) {
-	return s.BackupWithKeys(ctx, name, backup.KeyFile{})
+// FindBackup finds a backup by its name, or the newest one for Newest. It refuses a backup with an invalid signature.
+func FindBackup(ctx context.Context, s *Session, name string) (KeptBackup, error) {
+	return FindBackupWithKeys(ctx, s, name, backup.KeyFile{})
 }
 
-// BackupWithKeys is like Backup, but also trusts the signers in the user's key file.
-func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.KeyFile) (KeptBackup, error) {
-	all, unreachable := s.listBackups(ctx, keys)
+// FindBackupWithKeys is like Backup, but also trusts the signers in the user's key file.
+func FindBackupWithKeys(ctx context.Context, s *Session, name string, keys backup.KeyFile) (KeptBackup, error) {
+	all, unreachable := listBackupsWithKeys(ctx, s, keys)
 	if name == Newest && len(all) > 0 {
 		k, warning, err := newestBackup(all)
-		s.warnAboutBackup(warning)
+		warnAboutBackup(s, warning)
 		return k, err
 	}
 	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {
@@ -212,8 +212,8 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 }
 
 // warnAboutBackup emits the warning unless it is empty.
-func (s *Session) warnAboutBackup(warning string) {
+func warnAboutBackup(s *Session, warning string) {
 	if warning != "" {
-		s.fleet.event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
+		s.Fleet().event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
 	}
 }

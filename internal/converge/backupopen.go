@@ -11,17 +11,17 @@ import (
 
 // OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server
 // until use returns.
-func (s *Session) OpenBackup(ctx context.Context, name string, use func(name string, kubeconfig []byte) error) error {
-	k, err := s.Backup(ctx, name)
+func OpenBackup(ctx context.Context, s *Session, name string, use func(name string, kubeconfig []byte) error) error {
+	k, err := FindBackup(ctx, s, name)
 	if err != nil {
 		return err
 	}
-	hosts, store := s.backupSource(k)
+	hosts, store := backupSource(s, k)
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	var useErr error
-	err = s.onFirstWorkingHost(ctx, hosts, func(client *agent.Client, said func(string)) error {
-		return client.OpenBackup(ctx, store, k.Name, s.o.Holder, said, func(past agent.OpenBackup) {
+	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) error {
+		return client.OpenBackup(ctx, store, k.Name, s.Holder(), said, func(past agent.OpenBackup) {
 			useErr = withTunnel(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
 			done()
 		})

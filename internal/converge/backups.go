@@ -17,14 +17,14 @@ import (
 )
 
 // onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one.
-func (s *Session) onFirstWorkingHost(ctx context.Context, hosts []string, do func(client *agent.Client,
+func onFirstWorkingHost(ctx context.Context, s *Session, hosts []string, do func(client *agent.Client,
 	said func(string)) error) error {
 	var failed []error
 	for _, name := range hosts {
-		client, err := s.fleet.connected(ctx, name)
+		client, err := s.Fleet().connected(ctx, name)
 		if err == nil {
 			err = do(client, func(text string) {
-				s.fleet.event(event.Event{Kind: event.Note, Host: name, Message: text})
+				s.Fleet().event(event.Event{Kind: event.Note, Host: name, Message: text})
 			})
 		}
 		if err == nil || ctx.Err() != nil {
@@ -39,10 +39,10 @@ func (s *Session) onFirstWorkingHost(ctx context.Context, hosts []string, do fun
 }
 
 // reachableControlPlanes returns the names of the control planes that are reachable.
-func (s *Session) reachableControlPlanes() []string {
+func reachableControlPlanes(s *Session) []string {
 	hosts, _ := s.fileHosts()
 	var names []string
-	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
+	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
 		if _, answered := hosts[h.Name]; answered {
 			names = append(names, h.Name)
 		}
@@ -52,8 +52,8 @@ func (s *Session) reachableControlPlanes() []string {
 
 // TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
 // gives the reason.
-func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied string, err error) {
-	err = s.onFirstWorkingHost(ctx, s.reachableControlPlanes(),
+func TakeBackup(ctx context.Context, s *Session) (info backup.Info, uncopied string, err error) {
+	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s),
 		func(client *agent.Client, said func(string)) (err error) {
 			info, uncopied, err = client.TakeBackup(ctx, said)
 			return err
@@ -63,18 +63,18 @@ func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied st
 
 // TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
 // name is empty, it tests the newest backup of each location.
-func (s *Session) TestBackup(ctx context.Context, name string) error {
-	hosts, store := s.reachableControlPlanes(), ""
+func TestBackup(ctx context.Context, s *Session, name string) error {
+	hosts, store := reachableControlPlanes(s), ""
 	if name != "" {
-		k, err := s.Backup(ctx, name)
+		k, err := FindBackup(ctx, s, name)
 		if err != nil {
 			return err
 		}
 		name = k.Name
-		hosts, store = s.backupSource(k)
+		hosts, store = backupSource(s, k)
 	}
 	var bad string
-	err := s.onFirstWorkingHost(ctx, hosts, func(client *agent.Client, said func(string)) (err error) {
+	err := onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) (err error) {
 		bad, err = client.TestBackup(ctx, store, name, said)
 		return err
 	})
@@ -86,16 +86,16 @@ func (s *Session) TestBackup(ctx context.Context, name string) error {
 
 // backupSource returns the control planes that can read a backup. If no control plane has a local copy, it also returns
 // the store to read from.
-func (s *Session) backupSource(k KeptBackup) (hosts []string, store string) {
+func backupSource(s *Session, k KeptBackup) (hosts []string, store string) {
 	if len(k.Hosts) > 0 {
 		return k.Hosts, ""
 	}
-	return s.reachableControlPlanes(), k.Stores[0]
+	return reachableControlPlanes(s), k.Stores[0]
 }
 
 // GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy.
 // Before each attempt it obtains a new writer from the function "to".
-func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Writer, error)) error {
+func GetBackup(ctx context.Context, s *Session, k KeptBackup, to func() (io.Writer, error)) error {
 	var failed []error
 	attempt := func(from string, get func(io.Writer) error) bool {
 		w, err := to()
@@ -113,7 +113,7 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 	}
 	for _, host := range k.Hosts {
 		if attempt(host, func(w io.Writer) error {
-			client, err := s.fleet.connected(ctx, host)
+			client, err := s.Fleet().connected(ctx, host)
 			if err != nil {
 				return err
 			}
@@ -122,7 +122,7 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 			return ctx.Err()
 		}
 	}
-	for _, store := range s.o.Cluster.Stores {
+	for _, store := range s.Cluster().Stores {
 		if slices.Contains(k.Stores, store.Name) && attempt(store.Name, func(w io.Writer) error {
 			r, err := backups.StoreOf(store).Open(ctx, k.Name)
 			if err != nil {
@@ -137,17 +137,17 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 	return errors.Join(failed...)
 }
 
-// Recover re-creates a deleted object from a backup.
-func (s *Session) Recover(ctx context.Context, name string, w backup.Wanted) (made []string, err error) {
-	k, err := s.Backup(ctx, name)
+// RecoverObject re-creates a deleted object from a backup.
+func RecoverObject(ctx context.Context, s *Session, name string, w backup.Wanted) (made []string, err error) {
+	k, err := FindBackup(ctx, s, name)
 	if err != nil {
 		return nil, err
 	}
-	hosts, store := s.backupSource(k)
+	hosts, store := backupSource(s, k)
 	// Try only one host, because the API server would give every host the same answer.
-	err = s.onFirstWorkingHost(ctx, hosts[:min(1, len(hosts))],
+	err = onFirstWorkingHost(ctx, s, hosts[:min(1, len(hosts))],
 		func(client *agent.Client, said func(string)) (err error) {
-			made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
+			made, err = client.RecoverObject(ctx, store, k.Name, w, s.Holder(), said)
 			return err
 		})
 	return made, err

@@ -28,18 +28,18 @@ func TestBadSetting(t *testing.T) {
 			})
 		}
 		good, bad := []byte("good"), []byte("bad")
-		apply := func(id string, version int, content []byte) (*converge.Session, error) {
+		apply := func(id string, version int, content []byte) (*session, error) {
 			o := f.operator(id).options(version)
 			o.File = content
-			s, err := converge.Open(context.Background(), o)
+			s, err := open(context.Background(), o)
 			if err != nil {
 				t.Fatal(err)
 			}
 			return s, s.Apply(context.Background(), func(*plan.Plan) error { return nil })
 		}
-		healthy := func(s *converge.Session, want string) {
+		healthy := func(s *session, want string) {
 			t.Helper()
-			if r, err := s.LastHealthy(context.Background()); err != nil || string(r.File) != want {
+			if r, err := converge.LastHealthy(context.Background(), s.Session); err != nil || string(r.File) != want {
 				t.Errorf("the last healthy file is %q, %v; want %q", r.File, err, want)
 			}
 			s.Close()

@@ -43,20 +43,19 @@ type ListedCertificate struct {
 
 // Certificates lists the certificates on a host, or on all hosts if host is empty. It takes no locks and does not need
 // the API server.
-func (s *Session) Certificates(ctx context.Context, host string) (CertificateList, error) {
-	v := statusData{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{},
+func Certificates(ctx context.Context, s *Session, host string) (CertificateList, error) {
+	v := statusData{cluster: s.Cluster(), now: time.Now(), found: map[string]resource.Found{},
 		lost: map[string]string{}}
 	v.hosts, v.missing = s.Facts()
 	var mu sync.Mutex
-	if err := s.fleet.each(ctx, func(m *member) {
-		name := m.host.Name
+	if err := s.Fleet().eachHost(ctx, func(name string) {
 		if _, answered := v.hosts[name]; !answered || host != "" && name != host {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, queryTime)
 		defer cancel()
 		var found resource.Found
-		client, err := s.fleet.connected(limited, name)
+		client, err := s.Fleet().connected(limited, name)
 		if err == nil {
 			found, err = client.Look(limited, []resource.Report{credential.CertificatesReport{}})
 		}
@@ -69,7 +68,7 @@ func (s *Session) Certificates(ctx context.Context, host string) (CertificateLis
 		return CertificateList{}, err
 	}
 	list := v.certificateList(host)
-	keys, err := s.KnownKeys()
+	keys, err := KnownKeys(s)
 	if list.Keys = append([]KeyStatus{}, keys...); err != nil {
 		list.NoKeys = err.Error()
 	}
@@ -78,14 +77,14 @@ func (s *Session) Certificates(ctx context.Context, host string) (CertificateLis
 
 // KnownKeys returns the rotation state of the cluster's keys, and fails unless a reachable control plane has keys. A
 // key that the cluster does not use has generation 0.
-func (s *Session) KnownKeys() ([]KeyStatus, error) {
+func KnownKeys(s *Session) ([]KeyStatus, error) {
 	hosts, missing := s.Facts()
-	if err := whyNoKeys(s.o.Cluster, hosts, missing); err != nil {
+	if err := whyNoKeys(s.Cluster(), hosts, missing); err != nil {
 		return nil, err
 	}
-	keys := s.Keys()
+	keys := keyStatuses(s)
 	for i, k := range keys {
-		if WithoutKey(s.o.Cluster.Cluster, k.Name) != "" {
+		if WithoutKey(s.Cluster().Cluster, k.Name) != "" {
 			keys[i].Generation = 0
 		}
 	}

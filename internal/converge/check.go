@@ -113,10 +113,10 @@ func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
 	return append(dirs, "/var/log")
 }
 
-// Check runs all preflight checks. It takes no locks and changes nothing. noPlan is the reason why planning is
-// impossible, or empty if it is possible.
-func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
-	v, err := s.survey(ctx, noPlan)
+// RunChecks runs all preflight checks. It takes no locks and changes nothing. It also plans the apply operation, unless
+// noPlan gives a reason why that is impossible.
+func RunChecks(ctx context.Context, s *Session, apply Operation, noPlan string) (Checks, error) {
+	v, err := survey(ctx, s, apply, noPlan)
 	if err != nil {
 		return Checks{}, err
 	}
@@ -124,21 +124,22 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 }
 
 // survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
-func (s *Session) survey(ctx context.Context, noPlan string, extra ...resource.Report) (surveyResult, error) {
+func survey(ctx context.Context, s *Session, apply Operation, noPlan string,
+	extra ...resource.Report) (surveyResult, error) {
 	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
-	v.cluster, v.all = withInternalAddresses(s.o.Cluster, v.hosts), Input{}.contents()
-	s.fleet.event(event.Event{Kind: event.Note,
+	v.cluster, v.all = withInternalAddresses(s.Cluster(), v.hosts), declaredComponents()
+	s.Fleet().event(event.Event{Kind: event.Note,
 		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
 	var mu sync.Mutex
-	err := s.fleet.each(ctx, func(m *member) {
-		h := v.cluster.Host(m.host.Name)
-		if _, answered := v.hosts[m.host.Name]; !answered || h == nil {
+	err := s.Fleet().eachHost(ctx, func(name string) {
+		h := v.cluster.Host(name)
+		if _, answered := v.hosts[name]; !answered || h == nil {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, surveyTime)
 		defer cancel()
-		client, err := s.fleet.connected(limited, h.Name)
+		client, err := s.Fleet().connected(limited, h.Name)
 		var found resource.Found
 		if err == nil {
 			found, err = client.Look(limited, append(v.measurements(*h), extra...))
@@ -154,7 +155,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, extra ...resource.R
 		return v, err
 	}
 	// Compute the plan after the measurements, because both use the disk.
-	p, err := s.Plan(ctx)
+	p, err := s.Plan(ctx, apply)
 	if ctx.Err() != nil {
 		return v, ctx.Err()
 	}

@@ -1,8 +1,6 @@
 package converge
 
 import (
-	"slices"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -40,37 +38,4 @@ func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 		}
 	}
 	return steps
-}
-
-// deferHealthyFile removes the steps that store the last-known-healthy cluster file from a plan while the plan has any
-// other work, so that they run last. Unreachable hosts do not delay them, because among thousands of hosts one is
-// always down. canRollBack reports whether a different file is stored as last known healthy.
-func deferHealthyFile(p *plan.Plan) (canRollBack bool) {
-	left := p.Blocked()
-	for i := range p.Steps {
-		s := &p.Steps[i]
-		if s.Name != healthyStep {
-			left = left || s.Work() || len(s.Unknown)+len(s.Blocked) > 0
-			continue
-		}
-		canRollBack = canRollBack || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
-			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
-				return c.What == "content"
-			})
-		})
-	}
-	if left {
-		p.Steps = withoutHealthy(p.Steps)
-	}
-	return canRollBack
-}
-
-// onlyHealthyFileLeft reports whether the only remaining work is to store the cluster file as last known healthy.
-func onlyHealthyFileLeft(p *plan.Plan) bool {
-	work := func(s plan.StepChange) bool { return s.Work() }
-	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutHealthy(slices.Clone(p.Steps)), work)
-}
-
-func withoutHealthy(steps []plan.StepChange) []plan.StepChange {
-	return slices.DeleteFunc(steps, func(s plan.StepChange) bool { return s.Name == healthyStep })
 }

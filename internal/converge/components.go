@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -30,10 +29,10 @@ type Input struct {
 	// Bundles lists all available release bundles, newest first. An upgrade needs the bundles of the intermediate minor
 	// versions.
 	Bundles []*bundle.Bundle
-	// Keys loads the non-secret information about the cluster's keys.
-	Keys func() (Keys, []plan.Finding)
-	// After returns the conditions that the first step on a host must wait for.
-	After func(host string) []plan.Condition
+	// Keys holds the non-secret information about the cluster's keys.
+	Keys Keys
+	// FirstStep names the step that precedes the components' steps on every host. It may be empty.
+	FirstStep string
 }
 
 // Components computes the plan steps and findings from the desired and observed state of a cluster.
@@ -50,20 +49,19 @@ func Hosts(b *bundle.Bundle) Components {
 	}
 }
 
-// running reports whether any host records that the cluster was bootstrapped.
-func (w Input) running() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(w.Hosts)),
-		func(f facts.Host) bool { return f.Kubernetes.Formed })
+// upgrade returns the part of the input that determines the stage of an upgrade.
+func (w Input) upgrade() upgradeState {
+	return upgradeState{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles, Restoring: w.Restore != nil}
 }
 
 // context returns the context that components receive, and findings about the upgrade path to the desired Kubernetes
 // version.
 func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
-	now, problems := w.stage(b)
+	now, problems := w.upgrade().stage(b)
 	c := component.Context{
-		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, Begin: w.After, Bundle: now.bundle,
-		Ahead: now.ahead, Leaves: now.previous, Restored: w.Restored,
-		Running: w.running(),
+		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
+		Bundle: now.bundle, Ahead: now.ahead, Leaves: now.previous, Restored: w.Restored,
+		Running: bootstrapped(w.Hosts),
 
 		Executor: executor(w.Cluster, w.Hosts),
 	}

@@ -69,15 +69,15 @@ type Drift struct {
 // kernelHours is how many hours of the kernel log are searched.
 const kernelHours = 6
 
-// Diagnose collects the same data as Status and Check, plus the errors in kernel logs, and determines the likely
-// causes. It takes no locks and changes nothing. noPlan is the reason why planning is impossible, or empty if it is
-// possible.
-func (s *Session) Diagnose(ctx context.Context, noPlan string) (Diagnosis, error) {
-	status, err := s.Status(ctx)
+// Diagnose collects the same data as the status and the preflight checks, plus the errors in kernel logs, and determines the likely
+// causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan gives a reason why
+// that is impossible.
+func Diagnose(ctx context.Context, s *Session, apply Operation, noPlan string) (Diagnosis, error) {
+	status, err := CollectStatus(ctx, s)
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	v, err := s.survey(ctx, noPlan, kernelLog)
+	v, err := survey(ctx, s, apply, noPlan, kernelLog)
 	if err != nil {
 		return Diagnosis{}, err
 	}

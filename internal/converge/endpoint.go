@@ -1,67 +1,19 @@
 package converge
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
-const (
-	// endpointProbeTime is the time limit for a host to check that the API responds at the endpoint.
-	endpointProbeTime = 10 * time.Second
-	// maxEndpointProbers limits how many hosts probe the endpoint for a plan; thousands would give the same result.
-	// Status probes from all hosts.
-	maxEndpointProbers = 5
-)
-
-// endpointProblems checks that one of the cluster's API servers responds at the external endpoint. It applies only to a
-// running cluster, since no API server can respond before bootstrap.
-func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
-	hosts map[string]facts.Host) ([]plan.Finding, error) {
-	probers := endpointProbers(c, hosts)
-	if len(probers) == 0 {
-		return nil, nil
-	}
-	probe := loadbalancer.EndpointProbe(c)
-	var mu sync.Mutex
-	unhealthy := map[string]string{}
-	err := s.fleet.each(ctx, func(m *member) {
-		name := m.host.Name
-		if !slices.Contains(probers, name) {
-			return
-		}
-		limited, cancel := context.WithTimeout(ctx, endpointProbeTime)
-		defer cancel()
-		client, err := s.fleet.connected(limited, name)
-		if err != nil {
-			return // the host's own steps report the error
-		}
-		found, err := client.Check(limited, []resource.Probe{probe})
-		why := found[probe.ID().String()]
-		if found == nil && err != nil {
-			why = err.Error()
-		}
-		if why != "" {
-			mu.Lock()
-			defer mu.Unlock()
-			unhealthy[name] = why
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	return unreachableEndpoint(c, probers, unhealthy), nil
-}
+// maxEndpointProbers limits how many hosts probe the endpoint for a plan; thousands would give the same result. Status
+// probes from all hosts.
+const maxEndpointProbers = 5
 
 // endpointProbers returns the hosts that probe an external endpoint. It prefers nodes that use the endpoint, because
 // control planes may be unable to reach themselves through a load balancer that works for other hosts. It omits hosts

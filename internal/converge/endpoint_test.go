@@ -248,7 +248,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 					Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0], 24)}}}
 				w.Hosts[h.Name] = f
 			}
-			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(model, w.Hosts) }
+			w.Keys = newKeyring(machines{}.fetch).current(model, w.Hosts)
 			steps, problems := Standard(everything())(w)
 			if got := blocking(problems); len(got) > 0 {
 				t.Errorf("unexpected blockers: %q", got)
@@ -291,7 +291,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	f := w.Hosts["w1"]
 	f.Ways.Balancer = true
 	w.Hosts["w1"] = f
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(model, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(model, w.Hosts)
 	steps, _ := Standard(withoutHostImages(everything()))(w)
 	var have []string
 	for _, s := range steps {

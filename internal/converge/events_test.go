@@ -48,7 +48,7 @@ func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, 
 		f.Kubernetes = is
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	steps, problems := Standard(everything())(w)
 	if err := plan.Check(steps, groups(c)); err != nil {
 		t.Error(err)

@@ -332,3 +332,7 @@ func (a *action) removeMember(etcd, host string) error {
 	a.members[etcd] = slices.Delete(a.members[etcd], i, i+1)
 	return nil
 }
+
+func (h modelHost) ResetWithData(context.Context, func(agent.Progress)) error {
+	return errors.New("apply must not delete etcd data without proof")
+}

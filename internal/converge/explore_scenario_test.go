@@ -49,8 +49,6 @@ type manifestInfo struct {
 
 func newScenario(t *testing.T, r recorded) *scenario {
 	s := &scenario{input: r.input(t), existing: r.is, builds: map[string]*build{}, manifests: map[string]manifestInfo{}}
-	keys, findings := s.input.Keys()
-	s.input.Keys = func() (Keys, []plan.Finding) { return keys, findings }
 	plane, worker := runningHosts(t)
 	s.planeCAs, s.workerCAs = plane.CAs, worker.CAs
 	return s

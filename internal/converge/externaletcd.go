@@ -21,7 +21,7 @@ const externalTime = 10 * time.Second
 
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
-func (s *Session) queryExternalEtcd(ctx context.Context, w Input) (etcdcomponent.External, []plan.Finding, error) {
+func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcomponent.External, []plan.Finding, error) {
 	x := recordedExternalEtcd(w)
 	if !w.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
@@ -29,8 +29,7 @@ func (s *Session) queryExternalEtcd(ctx context.Context, w Input) (etcdcomponent
 	x.Found = map[string]etcdcomponent.ExternalFound{}
 	var mu sync.Mutex
 	var failed []plan.Finding
-	err := s.fleet.each(ctx, func(m *member) {
-		name := m.host.Name
+	err := s.fleet.eachHost(ctx, func(name string) {
 		h := w.Cluster.Host(name)
 		if _, answered := w.Hosts[name]; !answered || h == nil || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			return
@@ -71,7 +70,7 @@ func (s *Session) queryExternalEtcd(ctx context.Context, w Input) (etcdcomponent
 }
 
 // recordedExternalEtcd returns what the hosts record about the external etcd.
-func recordedExternalEtcd(w Input) etcdcomponent.External {
+func recordedExternalEtcd(w Snapshot) etcdcomponent.External {
 	x := etcdcomponent.External{Cluster: w.Cluster, Hosts: component.Context{Hosts: w.Hosts,
 		Leaving: w.Leaving}.AllFacts()}
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {

@@ -502,7 +502,7 @@ func (v *statusData) addAddonFindings(f *findingList, s Status) {
 
 // addUpgradeFindings reports API servers that still emulate the previous minor version during an upgrade.
 func (v *statusData) addUpgradeFindings(f *findingList) {
-	for _, s := range (Input{Cluster: v.cluster, Hosts: v.hosts}).servers() {
+	for _, s := range (upgradeState{Cluster: v.cluster, Hosts: v.hosts}).servers() {
 		if s.effectiveMinor < minor(s.version) {
 			f.warn(s.host,
 				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.version, s.effectiveMinor),

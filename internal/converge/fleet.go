@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Connect starts the agent on a host and returns the stream to it. It calls the progress function at each phase of
@@ -286,13 +287,13 @@ func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, erro
 
 // rename changes the name under which a host and its lock are tracked. It then reconnects, because an agent requests
 // keys and certificates under the name that it was started with.
-func (f *fleet) rename(ctx context.Context, m *member, name string) error {
+func (f *fleet) rename(ctx context.Context, was, name string) error {
+	m := f.members[was]
 	if err := m.acquire(ctx); err != nil {
 		return err
 	}
 	defer m.release()
 	f.mu.Lock()
-	was := m.host.Name
 	delete(f.members, was)
 	delete(f.locked, was)
 	if other := f.members[name]; other != nil && other.client != nil {
@@ -321,158 +322,6 @@ func (f *fleet) shared(ctx context.Context, name string) (map[string][]byte, err
 	return c.Shared(ctx)
 }
 
-// lockRemaining records the lock owner and locks all reachable hosts that are not locked yet. This ensures that work
-// left in progress by another run has finished before any host is observed.
-func (f *fleet) lockRemaining(ctx context.Context, h agent.Holder, coreHosts []string) error {
-	f.mu.Lock()
-	f.holder, f.coreHosts = &h, coreHosts
-	f.mu.Unlock()
-	return f.each(ctx, func(m *member) {
-		if m.acquire(ctx) != nil {
-			return
-		}
-		defer m.release()
-		if m.client != nil {
-			_ = f.lock(ctx, m, h) // the next use of the host retries and reports the error
-		}
-	})
-}
-
-// holds reports whether this run holds the host's lock through the given agent connection.
-func (f *fleet) holds(host string, c *agent.Client) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return c != nil && f.locked[host] == c
-}
-
-// holdsMajority reports whether the run holds the locks of a majority of the control-plane and etcd hosts.
-func (f *fleet) holdsMajority() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	n := 0
-	for _, name := range f.coreHosts {
-		if c := f.locked[name]; c != nil && c.Alive() {
-			n++
-		}
-	}
-	return 2*n > len(f.coreHosts)
-}
-
-// restoreMajority reacquires locks that were lost with the connections to control-plane and etcd hosts, until the run
-// holds a majority again. If another run has taken the locks in the meantime, this run fails.
-func (f *fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
-	if f.holdsMajority() {
-		return nil
-	}
-	select {
-	case f.relocking <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { <-f.relocking }()
-	var unreachable []error
-	for _, name := range f.coreHosts {
-		if f.holdsMajority() {
-			return nil
-		}
-		busy, err := lockHost{f, f.members[name]}.Lock(ctx, h)
-		switch {
-		case err != nil:
-			unreachable = append(unreachable, err)
-		case busy != nil && busy.Run != h.Run:
-			return &run.BusyError{Host: name, Holder: *busy}
-		case busy != nil:
-			unreachable = append(unreachable,
-				fmt.Errorf("an earlier run's agent on %s is still finishing its work", name))
-		}
-	}
-	if f.holdsMajority() {
-		return nil
-	}
-	return &agent.LostError{Host: "the run",
-		Err: fmt.Errorf("lost the locks on a majority of the control-plane and etcd hosts: %w",
-			errors.Join(unreachable...))}
-}
-
-// agentExitTime is how long an agent can keep working after its run has ended.
-const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
-
-// lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost
-// may still be finishing its work, and lock waits for it. This includes agents of another run: that run must have
-// ended, because this run holds the locks of a majority of the control-plane and etcd hosts.
-func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
-	if f.holds(m.host.Name, m.client) {
-		return nil
-	}
-	said := false
-	for start := time.Now(); ; {
-		busy, err := m.client.Lock(ctx, h)
-		switch {
-		case err != nil:
-			return err
-		case busy == nil:
-			f.mu.Lock()
-			f.locked[m.host.Name] = m.client
-			f.mu.Unlock()
-			return nil
-		case time.Since(start) > agentExitTime:
-			return &run.BusyError{Host: m.host.Name, Holder: *busy}
-		}
-		if !said {
-			said = true
-			f.event(event.Event{Kind: event.LockWaiting, Host: m.host.Name,
-				Message: fmt.Sprintf("an earlier run's agent (run %s) is still finishing its work", busy.Run)})
-		}
-		timer := time.NewTimer(time.Second)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
-		}
-	}
-}
-
-// lockHost locks and unlocks a control-plane or etcd host.
-type lockHost struct {
-	f *fleet
-	m *member
-}
-
-func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, error) {
-	if err := l.m.acquire(ctx); err != nil {
-		return nil, err
-	}
-	defer l.m.release()
-	if err := l.f.ensure(ctx, l.m); err != nil {
-		return nil, &agent.LostError{Host: l.m.host.Name, Err: err}
-	}
-	if l.f.holds(l.m.host.Name, l.m.client) {
-		return nil, nil
-	}
-	busy, err := l.m.client.Lock(ctx, h)
-	if busy == nil && err == nil {
-		l.f.mu.Lock()
-		l.f.locked[l.m.host.Name] = l.m.client
-		l.f.mu.Unlock()
-	}
-	return busy, err
-}
-
-func (l lockHost) Unlock(ctx context.Context) error {
-	if err := l.m.acquire(ctx); err != nil {
-		return err
-	}
-	defer l.m.release()
-	if !l.f.holds(l.m.host.Name, l.m.client) {
-		return nil
-	}
-	l.f.mu.Lock()
-	delete(l.f.locked, l.m.host.Name)
-	l.f.mu.Unlock()
-	return l.m.client.Unlock(ctx)
-}
-
 // close ends all agent sessions, which releases the locks.
 func (f *fleet) close() {
 	var all sync.WaitGroup
@@ -488,4 +337,86 @@ func (f *fleet) close() {
 		})
 	}
 	all.Wait()
+}
+
+// collectFacts returns the facts of the reachable hosts as they reported them, and the reason why each of the others is
+// unreachable.
+func (f *fleet) collectFacts() (hosts map[string]facts.Host, missing map[string]string) {
+	hosts, missing = map[string]facts.Host{}, map[string]string{}
+	for name, m := range f.members {
+		_ = m.acquire(context.Background()) // a pending connection attempt ends with its own context
+		if m.client != nil && m.err == nil {
+			hosts[name] = m.facts
+		} else if m.err != nil {
+			missing[name] = m.err.Error()
+		} else {
+			missing[name] = "no connection was attempted"
+		}
+		m.release()
+	}
+	return hosts, missing
+}
+
+// eachHost calls the given function with the name of every host, concurrently. It fails only if ctx is done.
+func (f *fleet) eachHost(ctx context.Context, do func(name string)) error {
+	return f.each(ctx, func(m *member) { do(m.host.Name) })
+}
+
+// gatherFactsOf is like gatherFacts, for the named hosts only.
+func (f *fleet) gatherFactsOf(ctx context.Context, names map[string]bool) error {
+	return f.each(ctx, func(m *member) {
+		if names[m.host.Name] {
+			f.gatherHostFacts(ctx, m)
+		}
+	})
+}
+
+// add connects to those of the given hosts that are not in the fleet yet, and gathers their facts.
+func (f *fleet) add(ctx context.Context, hosts []v1alpha1.Host) error {
+	added := map[string]bool{}
+	for _, h := range hosts {
+		if f.members[h.Name] == nil {
+			f.members[h.Name], added[h.Name] = newMember(h), true
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	return f.gatherFactsOf(ctx, added)
+}
+
+// remove disconnects from a host and stops tracking it.
+func (f *fleet) remove(name string) {
+	m := f.members[name]
+	delete(f.members, name)
+	if m != nil && m.client != nil {
+		m.client.Close()
+	}
+}
+
+// collectReports requests reports from hosts, within a time limit for each. It returns the results and the errors, both
+// by host.
+func (f *fleet) collectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
+	all map[string]resource.Found, lost map[string]string,
+) {
+	all, lost = map[string]resource.Found{}, map[string]string{}
+	var mu sync.Mutex
+	_ = f.eachHost(ctx, func(name string) { // the caller checks its context
+		if len(reports[name]) == 0 {
+			return
+		}
+		limited, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		var found resource.Found
+		client, err := f.connected(limited, name)
+		if err == nil {
+			found, err = client.Look(limited, reports[name])
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if all[name] = found; err != nil {
+			lost[name] = err.Error()
+		}
+	})
+	return all, lost
 }

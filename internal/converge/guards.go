@@ -11,7 +11,7 @@ import (
 )
 
 // guards returns findings about changes that are unsafe or unsupported for the cluster.
-func (w Input) guards(c component.Context) []plan.Finding {
+func guards(c component.Context, external etcd.External) []plan.Finding {
 	every := c.AllFacts()
 	var list []plan.Finding
 	for _, e := range c.Cluster.EtcdClusters() {
@@ -19,7 +19,7 @@ func (w Input) guards(c component.Context) []plan.Finding {
 			list = append(list, etcd.Guard(c.Cluster, e, every)...)
 		}
 	}
-	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), w.External.Problems(), etcd.MoveEvents(c),
+	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), external.Problems(), etcd.MoveEvents(c),
 		etcd.UnreachableEvents(c),
 		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster),
 		standaloneWarning(c))

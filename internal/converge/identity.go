@@ -194,3 +194,9 @@ func inventorySteps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []f
 	}
 	return steps, nil
 }
+
+// bootstrapped reports whether any host records that the cluster was bootstrapped.
+func bootstrapped(hosts map[string]facts.Host) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(hosts)),
+		func(f facts.Host) bool { return f.Kubernetes.Formed })
+}

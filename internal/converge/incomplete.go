@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -65,4 +66,39 @@ func describeSkipped(all []run.Failure) []string {
 		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
 	}
 	return reasons
+}
+
+// ErrDeclined is returned when the user declines a plan.
+var ErrDeclined = errors.New("nothing was changed")
+
+// ErrInterrupted is returned when a run was interrupted, after the work in progress has finished.
+var ErrInterrupted = errors.New(
+	"interrupted: the running steps finished and the rest were not started; run the command again to continue")
+
+// partialError returns the error of a partial round that ran, or nil if all its steps succeeded.
+func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error {
+	var all []error
+	for _, f := range refused {
+		all = append(all, f.Err)
+	}
+	for _, f := range result.Failed {
+		all = append(all, onHost(f.Step.Host, f.Err))
+	}
+	switch {
+	case len(result.Failed) > 0:
+	case len(result.Skipped) > 0:
+		f := result.Skipped[0]
+		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+	case result.Done < countWork(p): // a finding blocked some steps
+		all = append(all, &IncompleteError{Plan: p, Result: result})
+	}
+	return errors.Join(all...)
+}
+
+// onHost returns the error with the host's name in front, unless it already starts with it.
+func onHost(host string, err error) error {
+	if strings.HasPrefix(err.Error(), host+": ") {
+		return err
+	}
+	return fmt.Errorf("%s: %w", host, err)
 }

@@ -26,11 +26,11 @@ type JoinInfo struct {
 }
 
 // Join creates a bootstrap token and returns the instructions for joining with it. It takes no locks.
-func (s *Session) Join(ctx context.Context, ttl time.Duration) (JoinInfo, error) {
+func Join(ctx context.Context, s *Session, ttl time.Duration) (JoinInfo, error) {
 	var j JoinInfo
 	err := s.withAPI(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		hosts, _ := s.Facts()
-		pins, err := pki.Pins(s.clusterCA(from.Name))
+		pins, err := pki.Pins(clusterCA(s, from.Name))
 		if err != nil {
 			return fmt.Errorf("reading the CA certificate: %w", err)
 		}
@@ -39,7 +39,7 @@ func (s *Session) Join(ctx context.Context, ttl time.Duration) (JoinInfo, error)
 			err = checkJoinToken(from.Name, made.Token)
 		}
 		if err == nil {
-			j = joinInstructions(withInternalAddresses(s.o.Cluster, hosts), from.Name, pins, made)
+			j = joinInstructions(withInternalAddresses(s.Cluster(), hosts), from.Name, pins, made)
 		}
 		return err
 	})

@@ -59,7 +59,14 @@ type Keys struct {
 	State  rotation.State
 	Moves  []rotation.Move
 	Urgent bool
+	// Compromised is like Urgent, but is also true if this plan only begins to replace the key.
+	Compromised bool
+	// Findings reports missing or conflicting keys, and the progress of rotations.
+	Findings []plan.Finding
 }
+
+// ReplacesExpiredCA reports whether the next rotation replaces an expired CA.
+func (k Keys) ReplacesExpiredCA() bool { return len(k.Moves) > 0 && k.Moves[0].Expired }
 
 func newKeyring(fetch func(ctx context.Context, host string) (map[string][]byte, error)) *keyring {
 	return &keyring{fetch: fetch, record: &recordKeeper{fetch: fetch}, files: map[string][]byte{}}
@@ -68,6 +75,13 @@ func newKeyring(fetch func(ctx context.Context, host string) (map[string][]byte,
 func certificatePath(authority string) string { return credential.PKIDir + "/" + authority + ".crt" }
 
 func keyPath(authority string) string { return credential.PKIDir + "/" + authority + ".key" }
+
+// current returns the keys that the hosts have.
+func (k *keyring) current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
+	keys, findings := k.observe(c, hosts)
+	keys.Findings = findings
+	return keys
+}
 
 // observe determines which keys the hosts have. For a new cluster it generates keys in memory, so a plan that is not
 // applied leaves no keys behind.
@@ -205,33 +219,6 @@ func (k *keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 		keys.Shared[path], k.digests[path] = digest, digest
 	}
 	return keys, problems
-}
-
-// fillFromBackup takes the key files that no host has from the backup being restored. It returns the paths of the files
-// that the backup lacks too.
-func (k *keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
-	// etcd hosts may have a CA certificate whose key was lost with the control planes
-	for name := range keys.Certificates {
-		if path := keyPath(name); len(k.at[path]) == 0 && k.backupFiles[path] != nil {
-			k.files[path] = k.backupFiles[path]
-		}
-	}
-	for _, path := range lacking {
-		content := k.backupFiles[path]
-		if content == nil {
-			left = append(left, path)
-			continue
-		}
-		k.files[path] = content
-		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {
-			keys.Certificates[name] = string(content)
-			k.files[keyPath(name)] = k.backupFiles[keyPath(name)]
-			continue
-		}
-		digest := resource.DigestOf(content)
-		keys.Shared[path], k.digests[path] = digest, digest
-	}
-	return left
 }
 
 func missingMessage(lacking []string, exists bool, unreachable int) string {

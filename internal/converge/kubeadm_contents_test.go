@@ -237,13 +237,13 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	c := ringCluster(t, "")
 	keys := newKeyring(machines{}.fetch)
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
-	w.Keys = func() (Keys, []plan.Finding) { return keys.observe(c, w.Hosts) }
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := debian(h)
 		f.DNS.Servers = []string{"10.0.0.2"}
 		w.Hosts[h.Name] = f
 	}
+	w.Keys = keys.current(c, w.Hosts)
 	b, its := everything(), strings.NewReplacer(of.images...)
 	b.Kubernetes = its.Replace(b.Kubernetes)
 	for i, p := range b.Parts {

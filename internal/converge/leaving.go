@@ -56,42 +56,39 @@ func hostFromInventory(h facts.InventoryHost) v1alpha1.Host {
 		Bastion: h.Bastion, Key: h.Key}}
 }
 
-// connectDeparting connects to the hosts that are no longer in the cluster file but still in the cluster, and
-// disconnects from hosts whose removal has finished.
-func (s *Session) connectDeparting(ctx context.Context) error {
+// connectFormer connects to the hosts that an operation needs although they are no longer in the cluster file, and
+// disconnects from the other such hosts.
+func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 	hosts, _ := s.fileHosts()
-	left := hostsToRemove(s.o.Cluster, hosts, s.o.Forget)
+	left := map[string]facts.InventoryHost{}
+	if needs.Leaving {
+		left = hostsToRemove(s.o.Cluster, hosts, needs.Forget)
+	}
 	for _, was := range s.renamed {
 		// A machine has only one name at a time, even if the inventories record several.
 		maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Machine == was.Machine })
 		left[was.Name] = was
 	}
-	for name := range s.left {
-		if _, still := left[name]; !still {
-			m := s.fleet.members[name]
-			delete(s.fleet.members, name)
-			if m != nil && m.client != nil {
-				m.client.Close()
+	former := maps.Clone(left)
+	if len(needs.Former) > 0 {
+		known := notInFile(s.o.Cluster, hosts, needs.Forget)
+		for _, name := range needs.Former {
+			if h, ok := known[name]; ok {
+				former[name] = h
 			}
 		}
 	}
-	fresh := map[string]bool{}
-	for name, h := range left {
-		if s.fleet.members[name] == nil {
-			s.fleet.members[name], fresh[name] = newMember(hostFromInventory(h)), true
+	for name := range s.former {
+		if _, still := former[name]; !still {
+			s.fleet.remove(name)
 		}
 	}
-	s.left = left
-	if len(fresh) == 0 {
-		return nil
+	s.left, s.former = left, former
+	var targets []v1alpha1.Host
+	for _, h := range former {
+		targets = append(targets, hostFromInventory(h))
 	}
-	return s.fleet.each(ctx, func(m *member) {
-		if !fresh[m.host.Name] || m.acquire(ctx) != nil {
-			return
-		}
-		defer m.release()
-		_ = s.fleet.ensure(ctx, m) // the error is stored in m.err
-	})
+	return s.fleet.add(ctx, targets)
 }
 
 // fileHosts returns the facts of the reachable hosts in the cluster file, and the reason why each of the others is

@@ -55,13 +55,13 @@ func componentUnits(c *cluster.Cluster) map[string]string {
 // packagedChrony is the distribution's chrony unit, for hosts that do not run Kubewright's chrony.
 const packagedChrony = "chrony.service"
 
-// Log reads the log of a component. It needs only the host's agent, not an API server or a kubelet.
-func (s *Session) Log(ctx context.Context, req LogRequest) (container.LogFound, error) {
+// ReadLog reads the log of a component. It needs only the host's agent, not an API server or a kubelet.
+func ReadLog(ctx context.Context, s *Session, req LogRequest) (container.LogFound, error) {
 	name := req.Component
-	if unit, ok := componentUnits(s.o.Cluster)[name]; ok {
+	if unit, ok := componentUnits(s.Cluster())[name]; ok {
 		name = unit
 	}
-	client, err := s.fleet.reconnected(ctx, req.Host)
+	client, err := s.Fleet().reconnected(ctx, req.Host)
 	if err != nil {
 		return container.LogFound{}, err
 	}
@@ -75,7 +75,7 @@ func (s *Session) Log(ctx context.Context, req LogRequest) (container.LogFound, 
 	if why := found.Get(report.ID(), &l); why != "" {
 		if req.Component == "time" {
 			req.Component = packagedChrony
-			return s.Log(ctx, req)
+			return ReadLog(ctx, s, req)
 		}
 		return l, fmt.Errorf("%s: %s", req.Host, why)
 	}
@@ -85,14 +85,14 @@ func (s *Session) Log(ctx context.Context, req LogRequest) (container.LogFound, 
 // logLines is the number of lines that Logs collects per component.
 const logLines = 3000
 
-// Logs collects the logs of all components on a host.
-func (s *Session) Logs(ctx context.Context, host string) ([]container.NamedLog, error) {
-	client, err := s.fleet.connected(ctx, host)
+// ReadLogs collects the logs of all components on a host.
+func ReadLogs(ctx context.Context, s *Session, host string) ([]container.NamedLog, error) {
+	client, err := s.Fleet().connected(ctx, host)
 	if err != nil {
 		return nil, err
 	}
 	report := container.LogsReport{Lines: logLines}
-	report.Units = append(slices.Sorted(maps.Values(componentUnits(s.o.Cluster))), packagedChrony)
+	report.Units = append(slices.Sorted(maps.Values(componentUnits(s.Cluster()))), packagedChrony)
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return nil, err

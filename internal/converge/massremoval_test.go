@@ -141,9 +141,12 @@ func TestOverride(t *testing.T) {
 		{force: true, agreed: map[string]bool{many.Loss: true},
 			want: "two clusters blocks, 9 of 12 hosts leave overridden, a key goes blocks"},
 	} {
-		s := &Session{o: Options{Force: c.force}, agreed: c.agreed}
+		findings := []plan.Finding{hard, many, other}
+		if c.force {
+			findings = override(findings, c.agreed)
+		}
 		var got []string
-		for _, p := range s.override([]plan.Finding{hard, many, other}) {
+		for _, p := range findings {
 			got = append(got, fmt.Sprint(p.Message, map[bool]string{true: " blocks"}[p.Blocks],
 				map[bool]string{true: " overridden"}[p.Overridden()]))
 		}

@@ -165,7 +165,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 			c.starts = false
 		}
 	}
-	if err := c.Apply(t.Context(), agree); err != nil {
+	if _, err := (converge.ApplyOperation{}).Run(t.Context(), c.Session, agree); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"waiting for the Pod network: no API server is ready"}
@@ -181,7 +181,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 func TestDrainANode(t *testing.T) {
 	c := newSingleHost(t)
 	// A drain must leave everything else on the machine alone.
-	if err := c.Apply(t.Context(), agree); err != nil {
+	if _, err := (converge.ApplyOperation{}).Run(t.Context(), c.Session, agree); err != nil {
 		t.Fatal(err)
 	}
 	before := c.machine.State()
@@ -203,7 +203,7 @@ func TestDrainANode(t *testing.T) {
 		}
 		return nil
 	}
-	if err := c.Drain(t.Context(), "w1", time.Minute, ask); err != nil {
+	if err := converge.Drain("w1", time.Minute).Run(t.Context(), c.Session, ask); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"c1 cordon w1: cordoned: no → yes", "c1 drain w1: cordoned: no → yes",
@@ -227,10 +227,10 @@ func TestDrainANode(t *testing.T) {
 		}
 	}
 	// A second drain has nothing to do.
-	if err := c.Drain(t.Context(), "w1", time.Minute, ask); err != nil || len(words) > 0 {
+	if err := converge.Drain("w1", time.Minute).Run(t.Context(), c.Session, ask); err != nil || len(words) > 0 {
 		t.Errorf("the second plan shows %q, %v", words, err)
 	}
-	if err := c.Cordon(t.Context(), "w1", false, ask); err != nil ||
+	if err := converge.Cordon("w1", false).Run(t.Context(), c.Session, ask); err != nil ||
 		!slices.Equal(words, []string{"c1 cordon w1: cordoned: yes → no"}) {
 		t.Errorf("the plan shows %q, %v", words, err)
 	}
@@ -244,19 +244,19 @@ func TestDrainThatFails(t *testing.T) {
 	c.api.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a}, spec: {nodeName: w1, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
-	if err := c.Drain(t.Context(), "w1", time.Minute,
+	if err := converge.Drain("w1", time.Minute).Run(t.Context(), c.Session,
 		func(*plan.Plan) error { return converge.ErrDeclined }); !errors.Is(err, converge.ErrDeclined) {
 		t.Errorf("a declined drain returned %v", err)
 	}
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); cordoned {
 		t.Error("a declined drain cordoned the node")
 	}
-	err := c.Drain(t.Context(), "w1", time.Second, agree)
+	err := converge.Drain("w1", time.Second).Run(t.Context(), c.Session, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
 		"c1: drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
 		t.Errorf("got error %v", err)
 	}
-	err = c.Drain(t.Context(), "w9", time.Minute, agree)
+	err = converge.Drain("w9", time.Minute).Run(t.Context(), c.Session, agree)
 	if unknown, ok := errors.AsType[*converge.UnknownNodeError](err); !ok || unknown.Name != "w9" ||
 		!slices.Equal(unknown.Known, []string{"c1", "w1"}) {
 		t.Errorf("draining an unknown node returned %v", err)
@@ -276,7 +276,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 			interrupt()
 		}
 	}
-	if err := c.Drain(ctx, "w1", 0, agree); !errors.Is(err, converge.ErrInterrupted) {
+	if err := converge.Drain("w1", 0).Run(ctx, c.Session, agree); !errors.Is(err, converge.ErrInterrupted) {
 		t.Errorf("got error %v", err)
 	}
 }
@@ -296,7 +296,7 @@ func TestNodes(t *testing.T) {
 
 func TestJoin(t *testing.T) {
 	c := newSingleHost(t)
-	j, err := c.Join(t.Context(), time.Hour)
+	j, err := converge.Join(t.Context(), c.Session, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}

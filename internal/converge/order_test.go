@@ -370,22 +370,20 @@ func TestGoalsAreProvided(t *testing.T) {
 	}
 }
 
-// rotating wraps a function that loads keys, so that all keys are at the given rotation stage.
-func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (Keys, []plan.Finding) {
-	return func() (Keys, []plan.Finding) {
-		keys, problems := see()
-		keys.Urgent = true
-		keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
-		for _, name := range rotation.Names() {
-			keys.State.Former[name.Path()] = []string{"sha256:old"}
-			keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
-				Since: map[rotation.Stage]time.Time{}}
-			if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
-				keys.Moves = append(keys.Moves, m)
-			}
+// rotating returns the keys with all of them at the given rotation stage.
+func rotating(keys Keys, stage rotation.Stage) Keys {
+	keys.Shared, keys.Certificates = maps.Clone(keys.Shared), maps.Clone(keys.Certificates)
+	keys.Urgent = true
+	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
+	for _, name := range rotation.Names() {
+		keys.State.Former[name.Path()] = []string{"sha256:old"}
+		keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
+			Since: map[rotation.Stage]time.Time{}}
+		if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
+			keys.Moves = append(keys.Moves, m)
 		}
-		return keys, problems
 	}
+	return keys
 }
 
 // A key rotation can wait for weeks, so it must work together with every other cluster change.
@@ -420,12 +418,8 @@ func TestOrderWithCalico(t *testing.T) {
 				f.Kubernetes.Calico = &facts.Calico{}
 				w.Hosts[host] = f
 			}
-			issued := rotating(w.Keys, rotation.Issued)
-			w.Keys = func() (Keys, []plan.Finding) {
-				keys, problems := issued()
-				keys.Urgent = false
-				return keys, problems
-			}
+			w.Keys = rotating(w.Keys, rotation.Issued)
+			w.Keys.Urgent = false
 			steps, _ := Standard(b)(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 				t.Errorf("%s, %s: %v", name, how, err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -29,25 +28,9 @@ type podProbes struct {
 	why string
 }
 
-// queryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
-func (s *Session) queryPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
-	err = s.withAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := kubeapi.PodTargetsReport{API: api}
-		found, err := client.Look(ctx, []resource.Report{report})
-		if err != nil {
-			return err
-		}
-		if why := found.Get(report.ID(), &targets); why != "" {
-			return errors.New(why)
-		}
-		return nil
-	})
-	return targets, err
-}
-
 // probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
 // probes a sample of the nodes, preferring the nodes named in the last argument.
-func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[string]bool) error {
+func probePodNetwork(ctx context.Context, s *Session, v *statusData, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	v.probes = podProbes{found: map[string]resource.Found{}}
@@ -72,8 +55,7 @@ func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[
 		asked[name] = true
 	}
 	var mu sync.Mutex
-	return s.fleet.each(ctx, func(m *member) {
-		name := m.host.Name
+	return s.Fleet().eachHost(ctx, func(name string) {
 		if !asked[name] {
 			return
 		}
@@ -81,7 +63,7 @@ func (s *Session) probePodNetwork(ctx context.Context, v *statusData, first map[
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
 		}
-		client, err := s.fleet.connected(limited, name)
+		client, err := s.Fleet().connected(limited, name)
 		var found resource.Found
 		if err == nil {
 			found, err = client.Look(limited, []resource.Report{report})
@@ -132,10 +114,10 @@ func (e *PodNetworkError) Error() string {
 }
 
 // awaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
-func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) error {
+func awaitPodNetwork(ctx context.Context, s *Session, changed map[string]bool) error {
 	v := statusData{lost: map[string]string{}}
 	v.hosts, v.missing = s.fileHosts()
-	v.cluster = withInternalAddresses(s.o.Cluster, v.hosts)
+	v.cluster = withInternalAddresses(s.Cluster(), v.hosts)
 	serving := map[string]bool{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		if component.HasAPIServer(v.hosts[h.Name]) {
@@ -145,23 +127,15 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 	if len(serving) == 0 { // there is no cluster, or no reachable API server that could list Pods
 		return nil
 	}
-	err := v.awaitPods(ctx, changed, func(first map[string]bool) error {
-		if err := s.probePodNetwork(ctx, &v, first); err != nil || v.probes.why == "" {
+	return v.awaitPods(ctx, changed, func(first map[string]bool) error {
+		if err := probePodNetwork(ctx, s, &v, first); err != nil || v.probes.why == "" {
 			return err
 		}
 		// Refresh the facts: the list of ready API servers may be out of date.
-		return s.fleet.each(ctx, func(m *member) {
-			if serving[m.host.Name] {
-				s.fleet.gatherHostFacts(ctx, m)
-			}
-		})
+		return s.Fleet().gatherFactsOf(ctx, serving)
 	}, func(host, message string) {
-		s.fleet.event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
+		s.Fleet().event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
 	})
-	if broken, ok := errors.AsType[*PodNetworkError](err); ok {
-		broken.WayBack = s.canRollBack
-	}
-	return err
 }
 
 // awaitPods probes the Pod network until every node that ever failed passes, or until settleTime has elapsed. It tells

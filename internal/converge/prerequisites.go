@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,26 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
-
-// ToInstall returns the components, such as a network plugin, that the user still had to install when the last plan was
-// made.
-func (s *Session) ToInstall() []plan.Finding { return s.toInstall }
-
-// checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
-// file leaves a component to the user.
-func (s *Session) checkPrerequisites(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
-	left := component.Prerequisites(s.o.Cluster)
-	if !left.Any() {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
-	defer cancel()
-	nodes, _ := s.Nodes(limited) // ignore the error: the plan's steps report an unreachable API
-	return toInstall(withInternalAddresses(s.o.Cluster, hosts), hosts, left.Missing(nodes))
-}
 
 // toInstall returns a finding for each missing component, with the values that its installer needs.
 func toInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubeapi.Prerequisites) []plan.Finding {

@@ -57,7 +57,7 @@ func TestPreview(t *testing.T) {
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},
 	} {
-		v := preview{Input: runningAt(t, c.from, ""), to: "v1.37.3", found: map[string]resource.Found{}}
+		v := preview{upgradeState: runningAt(t, c.from, "").upgrade(), to: "v1.37.3", found: map[string]resource.Found{}}
 		v.Bundles = bundles
 		delete(v.Hosts, "w1")
 		for host, reports := range v.reports() {
@@ -95,7 +95,7 @@ func TestSettingsOnTheWay(t *testing.T) {
 			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
 	}
 	c, _ := w.context(w.Bundles[0])
-	got := w.checkSettingsOnUpgradePath(c, w.Bundles[0])
+	got := w.upgrade().checkSettingsOnUpgradePath(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
 		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
 		t.Errorf("got %+v", got)

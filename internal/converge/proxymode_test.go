@@ -63,7 +63,7 @@ func TestProxyMode(t *testing.T) {
 					w.Hosts[h.Name] = f
 				}
 			}
-			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(w.Cluster, w.Hosts) }
+			w.Keys = newKeyring(machines{}.fetch).current(w.Cluster, w.Hosts)
 			steps, problems := Standard(everything())(w)
 
 			var text strings.Builder

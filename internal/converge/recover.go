@@ -35,86 +35,35 @@ type EtcdRecovery struct {
 
 // RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on the
 // given host. It is for when most members are permanently lost, so it locks only the reachable hosts. It calls the ask
-// callback to confirm the effects before anything changes. Once the member has been forced into a new cluster, an
-// interrupt takes effect only after the member runs with its normal configuration again.
-func (s *Session) RecoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
-	ask func(EtcdRecovery) error) error {
-	return s.finalError(ctx, s.recoverEtcd(ctx, b, name, host, ask))
-}
-
-func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
-	ask func(EtcdRecovery) error) error {
+// callback to confirm the effects before anything changes.
+func RecoverEtcd(ctx context.Context, s *Session, b *bundle.Bundle, name, host string,
+	ask func(EtcdRecovery) error) (err error) {
+	defer func() { err = s.finalError(ctx, err) }()
 	hosts, _ := s.fileHosts()
-	var reachable []v1alpha1.Host
-	for _, h := range s.o.Cluster.CoreHosts() {
-		if _, answers := hosts[h.Name]; answers {
-			reachable = append(reachable, h)
-		}
-	}
+	reachable := component.Context{Hosts: hosts}.Reachable(s.Cluster().CoreHosts())
 	if len(reachable) == 0 {
 		return errors.New(
 			"no control-plane or etcd host is reachable; recovery needs one that has the data of an etcd member")
 	}
-	if err := s.lockMajority(ctx, reachable); err != nil {
+	if err := s.LockMajority(ctx, reachable); err != nil {
 		return err
 	}
-	if err := s.fleet.gatherFacts(ctx); err != nil {
-		return err
-	}
-	// hosts removed from the cluster file may still have etcd members
-	if err := s.connectDeparting(ctx); err != nil {
-		return err
-	}
-	in, r, err := s.prepareRecovery(b, name, host)
+	v, err := s.Snapshot(ctx, recovery{}.Needs())
 	if err != nil {
 		return err
 	}
+	op, r, err := newRecovery(v, b, name, host)
+	if err != nil {
+		return err
+	}
+	shown := op
 	if r.Again {
-		return s.resumeRecovery(ctx, in, r, ask)
+		shown = op.at(restartNormally)
 	}
-	steps, err := etcd.Recovery(in)
-	if err != nil {
+	if r.Plan, err = s.Plan(ctx, shown); err != nil {
 		return err
 	}
-	if r.Plan, err = s.planSteps(ctx, steps); err != nil {
-		return err
-	}
-	if err := ask(r); err != nil {
-		return err
-	}
-	if err := s.runOnce(ctx, r.Plan, ctx.Done()); errors.Is(err, ErrInterrupted) {
-		return err
-	} else if err != nil {
-		return fmt.Errorf(
-			"%w\nFix this, then run the same command again before anything else; it resumes where it stopped", err)
-	}
-	// Ignore interrupts from here on: etcd must not be left with --force-new-cluster, which drops all other members at
-	// every start.
-	ctx = context.WithoutCancel(ctx)
-	settling, err := in.RestartNormally()
-	if err != nil {
-		return err
-	}
-	p, err := s.planSteps(ctx, []plan.Step{settling})
-	if err != nil {
-		return err
-	}
-	return s.finishRecovery(ctx, p, in)
-}
-
-// resumeRecovery finishes an interrupted etcd recovery. The surviving member is already the only member, but may still
-// be configured to force a new cluster.
-func (s *Session) resumeRecovery(ctx context.Context, in etcd.RecoveryInput, r EtcdRecovery,
-	ask func(EtcdRecovery) error) error {
-	settling, err := in.RestartNormally()
-	if err != nil {
-		return err
-	}
-	steps := append(in.StopOthers(), settling)
-	if r.Plan, err = s.planSteps(ctx, steps); err != nil {
-		return err
-	}
-	if r.Plan.Empty() {
+	if r.Again && r.Plan.Empty() {
 		return fmt.Errorf(
 			"nothing to recover: the etcd member on %s is the only member and has a quorum. Run \"kubewright "+
 				"apply\" to add the other members in the cluster file", r.Host)
@@ -122,93 +71,122 @@ func (s *Session) resumeRecovery(ctx context.Context, in etcd.RecoveryInput, r E
 	if err := ask(r); err != nil {
 		return err
 	}
-	return s.finishRecovery(ctx, r.Plan, in)
+	_, err = s.Run(ctx, op, Hooks{})
+	return err
 }
 
-// finishRecovery restarts the control planes and then runs the last plan of a recovery. The order matters: until that
-// plan has run, another attempt can tell that the recovery is unfinished.
-func (s *Session) finishRecovery(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
-	return errors.Join(s.relist(ctx, in), s.runFinalPlan(ctx, p, in))
+// recoveryStage is a stage of an etcd recovery.
+type recoveryStage int
+
+const (
+	// forceNewCluster stops the other members, and makes the surviving member a cluster of its own.
+	forceNewCluster recoveryStage = iota
+	// relist restarts the control planes, because their watches may be ahead of the surviving member's revision. It
+	// precedes restartNormally, because until that has run, another attempt can tell that the recovery is unfinished.
+	relist
+	// restartNormally restarts the member without --force-new-cluster, which drops all other members at every start.
+	restartNormally
+	checkQuorum
+)
+
+// recovery is the operation that recovers etcd from a single member.
+type recovery struct {
+	in etcd.RecoveryInput
+	// resumed is true if an earlier attempt has already made the member a cluster of its own.
+	resumed bool
+	stage   recoveryStage
 }
 
-// runFinalPlan runs the last plan of a recovery and checks that the member has a quorum.
-func (s *Session) runFinalPlan(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
-	of, host := in.Etcd, in.Host.Name
-	if err := s.runOnce(ctx, p, nil); err != nil {
-		return fmt.Errorf(
-			"%w\nThe member may still drop all other members each time it starts: run the same command again before "+
-				"anything else", err)
+func (r recovery) at(stage recoveryStage) recovery {
+	r.stage = stage
+	return r
+}
+
+// Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
+func (recovery) Needs() Needs { return Needs{Leaving: true} }
+
+func (r recovery) Next(v Snapshot) (Round, error) {
+	switch r.stage {
+	case forceNewCluster:
+		// The recovery must go on from here: etcd must not be left with --force-new-cluster.
+		round := Round{Then: r.at(relist), Irreversible: true, Explain: advise(resumeAdvice)}
+		if r.resumed {
+			return round, nil
+		}
+		var err error
+		round.Steps, err = etcd.Recovery(r.in)
+		return round, err
+	case relist:
+		return Round{Steps: r.in.Relisting(v.Time), Then: r.at(restartNormally), KeepGoing: true,
+			Explain: advise("That control plane may miss changes until it restarts: after etcd is recovered, reboot " +
+				"it and run \"kubewright apply\"")}, nil
+	case restartNormally:
+		restart, err := r.in.RestartNormally()
+		steps := []plan.Step{restart}
+		if r.resumed {
+			steps = append(r.in.StopOthers(), restart)
+		}
+		return Round{Steps: steps, Then: r.at(checkQuorum), Explain: advise("The member may still drop all other " +
+			"members each time it starts: run the same command again before anything else")}, err
 	}
-	if err := s.fleet.gatherFacts(ctx); err != nil {
-		return err
-	}
-	hosts, missing := s.Facts()
-	f, answered := hosts[host]
-	switch e := f.Kubernetes.EtcdOf(of.Name); {
+	host, name := r.in.Host.Name, r.in.Etcd.Name
+	f, answered := v.Hosts[host]
+	switch e := f.Kubernetes.EtcdOf(name); {
 	case !answered:
-		return fmt.Errorf("cannot tell whether etcd has a quorum now: %s", missing[host])
+		return Round{}, fmt.Errorf("cannot tell whether etcd has a quorum now: %s", v.Missing[host])
 	case !e.Quorum:
-		return fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" "+
-			"shows its log",
-			host, e.Unhealthy, host, of.Name)
+		return Round{}, fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" "+
+			"shows its log", host, e.Unhealthy, host, name)
 	}
-	return nil
+	return Round{}, nil
 }
 
-// relist restarts the control planes, because their watches may be ahead of the surviving member's revision.
-func (s *Session) relist(ctx context.Context, in etcd.RecoveryInput) error {
-	p, err := s.planSteps(ctx, in.Relisting(time.Now()))
-	if err == nil && !p.Empty() {
-		err = s.runOnce(ctx, p, nil)
-	}
-	if err != nil {
-		return fmt.Errorf("%w\nThat control plane may miss changes until it restarts: after etcd is recovered, "+
-			"reboot it and run \"kubewright apply\"", err)
-	}
-	return nil
+const resumeAdvice = "Fix this, then run the same command again before anything else; it resumes where it stopped"
+
+// advise returns a function that adds a line of advice to an error.
+func advise(advice string) func(error) error {
+	return func(err error) error { return fmt.Errorf("%w\n%s", err, advice) }
 }
 
-// prepareRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
-func (s *Session) prepareRecovery(b *bundle.Bundle, name, host string) (etcd.RecoveryInput, EtcdRecovery, error) {
-	hosts, missing := s.fileHosts()
-	c := withInternalAddresses(s.o.Cluster, hosts)
+// newRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
+func newRecovery(v Snapshot, b *bundle.Bundle, name, host string) (recovery, EtcdRecovery, error) {
+	c, hosts, missing, leavers := v.Cluster, v.Hosts, v.Missing, v.Leaving
 	id, problems := identify(c, hosts, "")
 	for _, p := range problems {
 		if p.Blocks {
-			return etcd.RecoveryInput{}, EtcdRecovery{}, errors.New(p.String())
+			return recovery{}, EtcdRecovery{}, errors.New(p.String())
 		}
 	}
 	if id == "" {
-		return etcd.RecoveryInput{}, EtcdRecovery{},
+		return recovery{}, EtcdRecovery{},
 			errors.New("nothing to recover: no reachable host belongs to a Kubewright cluster")
 	}
 	if why := missing[host]; why != "" {
-		return etcd.RecoveryInput{}, EtcdRecovery{}, errors.New(why)
+		return recovery{}, EtcdRecovery{}, errors.New(why)
 	}
-	leavers := s.leavers(id)
 	every := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()
 	of := c.MainEtcd()
 	if c.Etcd.External.Wanted() {
-		return etcd.RecoveryInput{}, EtcdRecovery{},
+		return recovery{}, EtcdRecovery{},
 			errors.New(
 				"cannot recover an external etcd (etcd.external): recover it where it runs, see " +
 					"https://etcd.io/docs/v3.6/op-guide/recovery/; the API servers resume when it responds")
 	}
 	if name == facts.EventsEtcd {
 		if of = c.EventsEtcd(); len(of.Hosts) == 0 {
-			return etcd.RecoveryInput{}, EtcdRecovery{},
+			return recovery{}, EtcdRecovery{},
 				errors.New("nothing to recover: the cluster file has no etcd for events (etcd.events)")
 		}
 	}
 	if err := checkMountsForRecovery(of, every); err != nil {
-		return etcd.RecoveryInput{}, EtcdRecovery{}, err
+		return recovery{}, EtcdRecovery{}, err
 	}
 	keys, _ := keyState(c, hosts)
 	in := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: every, Bundle: b,
 		Keys: keys}, Etcd: of}}
 	again, err := etcd.MayRecover(in.Input, host)
 	if err != nil {
-		return in, EtcdRecovery{}, err
+		return recovery{}, EtcdRecovery{}, err
 	}
 	in.Host = *c.Host(host)
 	r := EtcdRecovery{Host: host, Again: again}
@@ -217,7 +195,7 @@ func (s *Session) prepareRecovery(b *bundle.Bundle, name, host string) (etcd.Rec
 	for _, step := range in.Relisting(time.Time{}) {
 		r.Restarts = append(r.Restarts, step.Host)
 	}
-	return in, r, nil
+	return recovery{in: in, resumed: again}, r, nil
 }
 
 // otherMemberHosts returns the reachable hosts whose etcd members a recovery will stop, and the unreachable hosts that

@@ -31,11 +31,11 @@ type StoredConfig struct {
 
 // LastHealthy returns the cluster file of the last run that left the cluster healthy. It takes the newest copy on the
 // session's hosts, because a control plane that was unreachable during that run has an older one.
-func (s *Session) LastHealthy(ctx context.Context) (StoredConfig, error) {
+func LastHealthy(ctx context.Context, s *Session) (StoredConfig, error) {
 	var newest StoredConfig
 	var why []error
-	for _, h := range s.o.Cluster.Hosts {
-		r, err := s.StoredConfig(ctx, h.Name, true)
+	for _, h := range s.Cluster().Hosts {
+		r, err := ReadStoredConfig(ctx, s, h.Name, true)
 		if err != nil {
 			why = append(why, err)
 		} else if r.Written.After(newest.Written) {
@@ -48,15 +48,15 @@ func (s *Session) LastHealthy(ctx context.Context) (StoredConfig, error) {
 	return newest, nil
 }
 
-// StoredConfig reads the last applied cluster file from a host or, if the healthy argument is true, the last file with
+// ReadStoredConfig reads the last applied cluster file from a host or, if the healthy argument is true, the last file with
 // which the cluster was healthy. It takes no locks and changes nothing.
-func (s *Session) StoredConfig(ctx context.Context, host string, healthy bool) (StoredConfig, error) {
+func ReadStoredConfig(ctx context.Context, s *Session, host string, healthy bool) (StoredConfig, error) {
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]
 	if !answered {
 		return StoredConfig{}, errors.New(missing[host])
 	}
-	client, err := s.fleet.connected(ctx, host)
+	client, err := s.Fleet().connected(ctx, host)
 	if err != nil {
 		return StoredConfig{}, err
 	}

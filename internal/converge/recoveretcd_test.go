@@ -119,7 +119,7 @@ func TestRecoverEtcd(t *testing.T) {
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	recovers := func(answer error) (converge.EtcdRecovery, error) {
 		var seen converge.EtcdRecovery
-		err := l.open(t).RecoverEtcd(t.Context(), b, facts.MainEtcd, "c1", func(r converge.EtcdRecovery) error {
+		err := converge.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1", func(r converge.EtcdRecovery) error {
 			seen = r
 			return answer
 		})
@@ -177,7 +177,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0",
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	var unreachable []string
-	err := l.open(t).RecoverEtcd(t.Context(), b, facts.MainEtcd, "c1", func(r converge.EtcdRecovery) error {
+	err := converge.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1", func(r converge.EtcdRecovery) error {
 		unreachable = r.Unreachable
 		return nil
 	})
@@ -186,7 +186,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		"force-new-cluster") {
 		t.Errorf("%q, %v", unreachable, err)
 	}
-	if err := l.open(t).RecoverEtcd(t.Context(), b, facts.MainEtcd, "c2", func(converge.EtcdRecovery) error {
+	if err := converge.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c2", func(converge.EtcdRecovery) error {
 		return nil
 	}); err == nil || !strings.Contains(err.Error(), "no route to host") {
 		t.Errorf("recovering from an unreachable host returned %v", err)

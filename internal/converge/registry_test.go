@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -38,11 +37,11 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for _, h := range c.Hosts[:4] {
 		w.Hosts[h.Name] = debian(h)
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	b := everything()
 	_, lacking := Standard(b)(w)
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,

@@ -86,7 +86,7 @@ func withoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 
 // rename switches renamed machines to their old names while they are being removed, and to their names in the cluster
 // file afterwards.
-func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
+func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, error) {
 	all, _ := s.Facts()
 	hosts := map[string]facts.Host{}
 	for _, h := range s.file.Hosts {
@@ -94,9 +94,9 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 			hosts[h.Name] = f
 		}
 	}
-	now := renamedHosts(s.file, hosts, s.o.Forget)
+	now := renamedHosts(s.file, hosts, forget)
 	rest, problems := withoutRenamed(s.file, now)
-	problems = append(problems, newMachineIDs(s.file, hosts).conflicts(s.o.Forget)...)
+	problems = append(problems, newMachineIDs(s.file, hosts).conflicts(forget)...)
 	if len(problems) > 0 {
 		rest, now = s.file, nil
 	}
@@ -108,7 +108,7 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 		if current == want {
 			continue
 		}
-		if err := s.fleet.rename(ctx, s.fleet.members[current], want); err != nil {
+		if err := s.fleet.rename(ctx, current, want); err != nil {
 			return nil, err
 		}
 	}

@@ -73,7 +73,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 					t.Errorf("the inventory is %s, %v", known, err)
 				}
 				o = f.operator("c")
-				s, err := converge.Open(context.Background(), o.with(withResets(o)))
+				s, err := open(context.Background(), o.with(withResets(o)))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -84,7 +84,7 @@ func TestWhatMayBeReset(t *testing.T) {
 		{name: "unseen", cluster: "x", i: hostInCluster("w1", "x").Identity,
 			want: "the machine at 10.0.0.4 was not reset: it is now w1"},
 	} {
-		r := resetRun{Session: &Session{o: Options{Cluster: model(t)}}, named: []string{c.name}, left: left,
+		r := resetScope{inFile: model(t).Hosts, named: []string{c.name}, left: left,
 			hosts: hosts, cluster: c.cluster, unclear: c.unclear}
 		err := r.mayReset(c.name, c.i)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -7,55 +7,75 @@ import (
 	"io"
 	"os"
 
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
+// openedBackup is a verified backup whose keys are available to hosts.
+type openedBackup struct {
+	*backup.Archive
+	// fileKey decrypts the backup file.
+	fileKey []byte
+	// keys is the state of the cluster's keys after the restore.
+	keys rotation.State
+}
+
 // openBackup opens and verifies the backup to restore, then makes its keys available to hosts. The keys stay in memory.
-func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFile) (*backup.Archive, error) {
-	keys, err := s.withClusterKey(ctx, keys)
+func openBackup(ctx context.Context, s *Session, file string, keys backup.KeyFile) (openedBackup, error) {
+	keys, err := withClusterKey(ctx, s, keys)
 	if err != nil {
-		return nil, err
+		return openedBackup{}, err
 	}
 	if len(keys.Identities) == 0 {
-		return nil,
+		return openedBackup{},
 			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass " +
 				"your key with --identity")
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, err
+		return openedBackup{}, err
 	}
 	defer func() { _ = f.Close() }()
 	fileKey, err := backup.FileKey(f, keys.Identities...)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
+		return openedBackup{}, err
 	}
 	a, warning, err := keys.Verify(f)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
 	}
-	s.warnAboutBackup(warning)
-	s.keys.backupFileKey, s.keys.backupFiles = fileKey, map[string][]byte{}
-	for path, saved := range a.Files {
-		s.keys.backupFiles[path] = saved.Content
+	warnAboutBackup(s, warning)
+	stat, err := f.Stat()
+	if err != nil {
+		return openedBackup{}, err
+	}
+	if a.Digest, err = backup.FileDigest(file); err != nil {
+		return openedBackup{}, err
+	}
+	a.Size = stat.Size()
+	s.OfferFile(a.Digest, file)
+	saved := map[string][]byte{}
+	for path, f := range a.Files {
+		saved[path] = f.Content
 	}
 	hosts, _ := s.fileHosts()
-	return a, s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.backupFiles)
+	state, err := s.Keyring().useBackup(ctx, s.Cluster(), hosts, saved, fileKey)
+	return openedBackup{a, fileKey, state}, err
 }
 
 // withClusterKey fetches the cluster's backup key from the first control plane that has it, and adds its signer to the
 // trusted keys. The backup key also decrypts the backup if the user supplied no key.
-func (s *Session) withClusterKey(ctx context.Context, keys backup.KeyFile) (backup.KeyFile, error) {
+func withClusterKey(ctx context.Context, s *Session, keys backup.KeyFile) (backup.KeyFile, error) {
 	hosts, _ := s.fileHosts()
-	for _, name := range s.reachableControlPlanes() {
+	for _, name := range reachableControlPlanes(s) {
 		if hosts[name].Kubernetes.Shared[credential.BackupKey] == "" {
 			continue
 		}
-		shared, err := s.fleet.shared(ctx, name)
+		shared, err := s.Fleet().shared(ctx, name)
 		if err != nil {
 			return keys, err
 		}

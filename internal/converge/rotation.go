@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -28,35 +27,19 @@ type rotations struct {
 	found map[string]resource.Found
 }
 
-// observeKeys determines the cluster's keys, and which key rotations advance to their next stage in this plan.
-func (s *Session) observeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
-	keys, problems := s.keys.observe(w.Cluster, w.Hosts)
-	r := rotations{w.Cluster, w.Hosts, w.Leaving, keys, w.Cluster.WantedKeys(), time.Now(), nil}
-	if w.running() && w.Restore == nil {
-		// a host that fails to report blocks the key rotation
-		r.found, _ = s.collectReports(ctx, r.reports(), holdersTime)
-		var said []plan.Finding
-		keys.Moves, said = r.moves()
-		keys.Urgent, problems = r.urgent(), append(problems, said...)
-	}
-	s.urgent = keys.Urgent || slices.ContainsFunc(keys.Moves, func(m rotation.Move) bool {
+// rotate determines which key rotations advance to their next stage, and returns the keys with these moves. It calls
+// query to ask the hosts which clients still use old keys. A host that fails to report blocks the rotation.
+func (k *keyring) rotate(c *cluster.Cluster, hosts map[string]facts.Host, leaving []facts.Leaver, keys Keys,
+	query func(reports map[string][]resource.Report, limit time.Duration) map[string]resource.Found) Keys {
+	r := rotations{c, hosts, leaving, keys, c.WantedKeys(), time.Now(), nil}
+	r.found = query(r.reports(), holdersTime)
+	moves, findings := r.moves()
+	keys.Moves, keys.Urgent, keys.Findings = moves, r.urgent(), append(keys.Findings, findings...)
+	keys.Compromised = keys.Urgent || slices.ContainsFunc(moves, func(m rotation.Move) bool {
 		return m.Begins() && r.wanted.Keys[m.Name].Distrust >= keys.State.Key(m.Name).Generation
 	})
-	s.expired = len(keys.Moves) > 0 && keys.Moves[0].Expired
-	s.keys.record.plan(keys.Moves, r.wanted)
-	return keys, problems
-}
-
-// urgentRotationAdvanced reports whether the rotation of a distrusted (compromised) key has advanced a stage. The run
-// then continues even though steps failed.
-func (s *Session) urgentRotationAdvanced(ctx context.Context) bool {
-	serial := func() int {
-		hosts, _ := s.fileHosts()
-		state, _ := keyState(s.o.Cluster, hosts)
-		return state.Serial
-	}
-	before := serial()
-	return s.urgent && s.fleet.gatherFacts(ctx) == nil && serial() > before
+	k.record.plan(moves, r.wanted)
+	return keys
 }
 
 // urgent reports whether a key that the user marked as distrusted (compromised) is being replaced.

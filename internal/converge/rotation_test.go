@@ -119,7 +119,7 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 	}
 	ring.record.plan(keys.Moves, r.wanted)
 	steps, _ := Standard(everything())(Input{Cluster: k.cluster, Hosts: hosts,
-		Keys: func() (Keys, []plan.Finding) { return keys, nil }})
+		Keys: keys})
 	steps = addPlaceholders(steps, hosts)
 	k.must(plan.Check(steps, groups(k.cluster)))
 	ring.authorize(steps)

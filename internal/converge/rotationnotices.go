@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component/backups"
@@ -86,4 +88,31 @@ func (r rotations) encrypted(m rotation.Move) string {
 		return "etcd will store all of them unencrypted, including Secrets"
 	}
 	return "etcd will store only " + strings.Join(resources, ", ") + " encrypted"
+}
+
+// pendingRotations returns findings about unfinished rotations and expiring CAs.
+func pendingRotations(c *cluster.Cluster, hosts map[string]facts.Host, now time.Time) (list []plan.Finding) {
+	state, at := keyState(c, hosts)
+	if len(at) == 0 {
+		return nil
+	}
+	has := hosts[at[0]].Kubernetes
+	r := rotations{cluster: c, hosts: hosts, wanted: c.WantedKeys(), now: now, keys: Keys{
+		State: state, Shared: has.Shared, Certificates: map[string]string{}, Encrypts: encrypts(c, hosts, state, nil),
+	}}
+	for _, name := range rotation.Names() {
+		r.keys.Certificates[name.CA()] = has.CAs[name.CA()].Certificate
+		switch m, moves := r.next(name); {
+		case !moves || m.Forgets():
+			list = append(list, r.idleKeyFindings(name)...)
+		case m.Begins():
+			list = append(list, plan.Finding{Message: name.Title() + " does not match the cluster file yet",
+				Remedy: "Run \"kubewright apply\" to rotate it"})
+		default:
+			list = append(list, plan.Finding{
+				Message: fmt.Sprintf("the rotation of %s is at stage %q", name.Title(), m.From),
+				Remedy:  "Run \"kubewright apply\" to continue the rotation, or to see what it is waiting for"})
+		}
+	}
+	return list
 }

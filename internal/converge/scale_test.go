@@ -136,9 +136,9 @@ func TestScale(t *testing.T) {
 		s.Phases = append(s.Phases, phase{name, time.Since(start), cpuTime(t) - cpu})
 	}
 	ask := func(*plan.Plan) error { return nil }
-	var session *converge.Session
+	var session *session
 	measure("first plan, with connecting", func() (err error) {
-		if session, err = converge.Open(t.Context(), f.options()); err != nil {
+		if session, err = open(t.Context(), f.options()); err != nil {
 			return err
 		}
 		p, err := session.Plan(t.Context())
@@ -153,7 +153,7 @@ func TestScale(t *testing.T) {
 	measure("first apply", func() error { return session.Apply(t.Context(), ask) })
 	session.Close()
 	measure("plan, nothing to do", func() (err error) {
-		if session, err = converge.Open(t.Context(), f.options()); err != nil {
+		if session, err = open(t.Context(), f.options()); err != nil {
 			return err
 		}
 		p, err := session.Plan(t.Context())
@@ -326,9 +326,7 @@ hosts:
 			},
 		}
 	}
-	steps, _ := m.components(converge.Input{Cluster: m.cluster, Hosts: m.facts(), After: func(string) []plan.Condition {
-		return nil
-	}})
+	steps, _ := m.components(converge.Input{Cluster: m.cluster, Hosts: m.facts()})
 	for _, h := range m.machines {
 		must(t, h.machine.Env(nil).Files.Write(bootFile, resource.Attributes{}, strings.NewReader("boot 1\n")))
 		h.machine.DeclareUnit("systemd-journald.service", true, true)
@@ -415,9 +413,10 @@ func (m *manyHosts) components(w converge.Input) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-func (m *manyHosts) options() converge.Options {
-	return converge.Options{Cluster: m.cluster, Components: m.components, Connect: m.connect, Blobs: m,
+func (m *manyHosts) options() options {
+	o := converge.Options{Cluster: m.cluster, Connect: m.connect, Blobs: m,
 		Events: func(event.Event) {}, Holder: agent.Holder{Run: "one"}}
+	return options{o, converge.ApplyOperation{Components: m.components}}
 }
 
 func (m *manyHosts) connect(_ context.Context, host v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -38,14 +39,14 @@ func calm(t *testing.T, do func(f *simFleet)) {
 func (f *simFleet) operator(id string) *simOperator { return &simOperator{fleet: f, id: id} }
 
 // with returns session options that use the given components.
-func (o *simOperator) with(components converge.Components) converge.Options {
+func (o *simOperator) with(components converge.Components) options {
 	p := o.options(1)
 	p.Components = components
 	return p
 }
 
-func apply(p converge.Options) error {
-	s, err := converge.Open(context.Background(), p)
+func apply(p options) error {
+	s, err := open(context.Background(), p)
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func TestRounds(t *testing.T) {
 		rounds := 0
 		stage := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			rounds++
-			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "stage"}, Requires: w.After("c0")}
+			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "stage"}, Requires: first(w, "c0")}
 			for i := range min(rounds, 4) {
 				s.Resources = append(s.Resources, files.NewFile(fmt.Sprintf("/etc/stage%d", i), "x"))
 			}
@@ -82,7 +83,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		component := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			has := w.Hosts["c0"].Ways.Balancer
 			seen = append(seen, has)
-			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"}, Requires: w.After("c0")}
+			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"}, Requires: first(w, "c0")}
 			if wanted || has {
 				prepare.Resources = []resource.Resource{files.NewFile("/usr/sbin/haproxy", "x")}
 			}
@@ -107,7 +108,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 				t.Errorf("%s is still there", name)
 			}
 		}
-		s, err := converge.Open(context.Background(), f.operator("c").with(component))
+		s, err := open(context.Background(), f.operator("c").with(component))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +123,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 func TestNoProgress(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		broken := func(w converge.Input) ([]plan.Step, []plan.Finding) {
-			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Requires: w.After("c0"),
+			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Requires: first(w, "c0"),
 				Resources: []resource.Resource{kernel.Sysctl{Name: "none", Value: "1"}}}
 			next := plan.Step{StepID: plan.StepID{Host: "c1", Name: "next"},
 				Requires:  []plan.Condition{plan.After(s.StepID)},
@@ -191,7 +192,7 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 func TestDeclined(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		before := f.hosts["c0"].state()
-		s, err := converge.Open(context.Background(), f.operator("a").options(1))
+		s, err := open(context.Background(), f.operator("a").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +213,7 @@ func TestDeclined(t *testing.T) {
 // Plan works while another run holds the locks.
 func TestPlanTakesNoLock(t *testing.T) {
 	calm(t, func(f *simFleet) {
-		holder, err := converge.Open(context.Background(), f.operator("holder").options(1))
+		holder, err := open(context.Background(), f.operator("holder").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +221,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 		if err := holder.Lock(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		s, err := converge.Open(context.Background(), f.operator("looks").options(1))
+		s, err := open(context.Background(), f.operator("looks").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -242,7 +243,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 // A session that opened before another run created the cluster sees that run's changes once it has the locks.
 func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 	calm(t, func(f *simFleet) {
-		waits, err := converge.Open(context.Background(), f.operator("waits").options(1))
+		waits, err := open(context.Background(), f.operator("waits").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -276,7 +277,7 @@ func TestLeftHost(t *testing.T) {
 		f.spec.Hosts = slices.DeleteFunc(slices.Clone(f.spec.Hosts), func(h v1alpha1.Host) bool {
 			return h.Name == left
 		})
-		s, err := converge.Open(context.Background(), f.operator("b").options(1))
+		s, err := open(context.Background(), f.operator("b").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -287,8 +288,8 @@ func TestLeftHost(t *testing.T) {
 		}) {
 			t.Errorf("%+v, %v", p, err)
 		}
-		if !slices.Contains(s.ResettableHosts(), left) {
-			t.Errorf("%s is not among %q", left, s.ResettableHosts())
+		if !slices.Contains(converge.ResettableHosts(s.Session), left) {
+			t.Errorf("%s is not among %q", left, converge.ResettableHosts(s.Session))
 		}
 		if err := s.Reset(context.Background(), []string{"nobody"}); err == nil ||
 			!strings.Contains(err.Error(), "unknown host nobody") {
@@ -303,13 +304,13 @@ func TestLeftHost(t *testing.T) {
 				t.Errorf("%s is %q, was %q", key, after[key], before[key])
 			}
 		}
-		s, err = converge.Open(context.Background(), f.operator("c").options(1))
+		s, err = open(context.Background(), f.operator("c").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
-			slices.Contains(s.ResettableHosts(), left) {
+			slices.Contains(converge.ResettableHosts(s.Session), left) {
 			t.Errorf("after the reset: %+v, %v", p, err)
 		}
 	})
@@ -348,7 +349,7 @@ func TestForce(t *testing.T) {
 			return n
 		}
 		// Dropping one worker from the inventory (reset --forget) is allowed, and does not remove the other workers.
-		s, err := converge.Open(context.Background(), f.operator("forgets").with(leaves))
+		s, err := open(context.Background(), f.operator("forgets").with(leaves))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -362,7 +363,7 @@ func TestForce(t *testing.T) {
 		for _, force := range []bool{false, true} {
 			p := f.operator(fmt.Sprint("force ", force)).with(leaves)
 			p.Force, rounds = force, 0
-			s, err := converge.Open(context.Background(), p)
+			s, err := open(context.Background(), p)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -447,11 +448,11 @@ func (h *listener) count(kind event.Kind, host string) (n int) {
 }
 
 // open opens a session whose events go to the listener.
-func (h *listener) open(t *testing.T, o *simOperator) *converge.Session {
+func (h *listener) open(t *testing.T, o *simOperator) *session {
 	t.Helper()
 	p := o.options(1)
 	p.Events = h.record
-	s, err := converge.Open(context.Background(), p)
+	s, err := open(context.Background(), p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -487,7 +488,7 @@ func TestResetAll(t *testing.T) {
 		var waiting []string
 		p := f.operator("b").options(1)
 		p.Events = h.record
-		p.Run.Waits = func(list []run.Wait) {
+		p.Options.Run.Waits = func(list []run.Wait) {
 			for _, w := range list {
 				if last := strings.Contains(w.Why, "last"); w.For != run.Slot || last != (w.Step.Host[0] == 'c') {
 					t.Errorf("%s waits for %s: %s", w.Step, w.For, w.Why)
@@ -495,12 +496,12 @@ func TestResetAll(t *testing.T) {
 				waiting = append(waiting, w.Step.Host)
 			}
 		}
-		s, err := converge.Open(context.Background(), p)
+		s, err := open(context.Background(), p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		known := s.ResettableHosts()
+		known := converge.ResettableHosts(s.Session)
 		if err := s.Reset(context.Background(), known); err != nil {
 			t.Error(err)
 		}
@@ -603,7 +604,7 @@ func TestForget(t *testing.T) {
 		s = h.open(t, f.operator("e"))
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
-			slices.Contains(s.ResettableHosts(), left) {
+			slices.Contains(converge.ResettableHosts(s.Session), left) {
 			t.Errorf("after Forget: %+v, %v", p, err)
 		}
 	})
@@ -613,7 +614,7 @@ func TestForget(t *testing.T) {
 func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	for _, l := range w.Leaving {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"}, Leaves: l.Name,
-			Requires:  w.After("c0"),
+			Requires:  first(w, "c0"),
 			Resources: []resource.Resource{files.NewFile("/etc/left/"+l.Name, "x")}})
 	}
 	return steps, nil
@@ -629,7 +630,7 @@ func TestForgetKeepsOthers(t *testing.T) {
 		last := f.names[len(f.names)-2:]
 		f.leave(last[0])
 		f.leave(last[1])
-		s, err := converge.Open(context.Background(), f.operator("b").with(leavesBy))
+		s, err := open(context.Background(), f.operator("b").with(leavesBy))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -637,11 +638,11 @@ func TestForgetKeepsOthers(t *testing.T) {
 			t.Error(err)
 		}
 		s.Close()
-		if s, err = converge.Open(context.Background(), f.operator("c").with(leavesBy)); err != nil {
+		if s, err = open(context.Background(), f.operator("c").with(leavesBy)); err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		if known := s.ResettableHosts(); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
+		if known := converge.ResettableHosts(s.Session); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
 			t.Errorf("after forgetting %s, the known hosts are %q", last[0], known)
 		}
 	})
@@ -687,7 +688,7 @@ func TestLogOfDeadHost(t *testing.T) {
 				if c.answered {
 					f.hosts["c0"].die()
 				}
-				if _, err := s.Log(context.Background(), converge.LogRequest{Host: "c0", Component: "kubelet",
+				if _, err := converge.ReadLog(context.Background(), s.Session, converge.LogRequest{Host: "c0", Component: "kubelet",
 					Lines: 1}); err == nil || !strings.HasPrefix(err.Error(), c.says) {
 					t.Errorf("got error %v; want %q", err, c.says)
 				}
@@ -695,7 +696,7 @@ func TestLogOfDeadHost(t *testing.T) {
 					return
 				}
 				f.hosts["c0"].rise(true)
-				_, err := s.Log(context.Background(), converge.LogRequest{Host: "c0", Component: "kubelet", Lines: 1})
+				_, err := converge.ReadLog(context.Background(), s.Session, converge.LogRequest{Host: "c0", Component: "kubelet", Lines: 1})
 				if _, lost := errors.AsType[*agent.LostError](err); lost {
 					t.Errorf("after the host is back, Log returns %v", err)
 				}
@@ -727,7 +728,7 @@ func TestLockTimeout(t *testing.T) {
 		{"the other does not", 5 * time.Minute, "gave up after 1m0s (--lock-timeout)"},
 	} {
 		calm(t, func(f *simFleet) {
-			holder, err := converge.Open(context.Background(), f.operator("holder").options(1))
+			holder, err := open(context.Background(), f.operator("holder").options(1))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -737,7 +738,7 @@ func TestLockTimeout(t *testing.T) {
 			time.AfterFunc(c.ends, holder.Close)
 			p := f.operator("waits").options(1)
 			p.LockTimeout = time.Minute
-			s, err := converge.Open(context.Background(), p)
+			s, err := open(context.Background(), p)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -772,7 +773,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 		})
 		var h listener
 		p.Events = h.record
-		s, err := converge.Open(context.Background(), p)
+		s, err := open(context.Background(), p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -808,19 +809,19 @@ func TestLostLocks(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		t.Run(fmt.Sprintf("taken by another=%t", taken), func(t *testing.T) {
 			calm(t, func(f *simFleet) {
-				loses, err := converge.Open(context.Background(), f.operator("loses").options(1))
+				loses, err := open(context.Background(), f.operator("loses").options(1))
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer loses.Close()
-				var others []*converge.Session
+				var others []*session
 				start := time.Now()
 				err = loses.Apply(context.Background(), func(*plan.Plan) error {
 					f.killAgents() // the run has to reconnect to these hosts
 					if !taken {
 						return nil
 					}
-					fresh, err := converge.Open(context.Background(), f.operator("fresh").options(1))
+					fresh, err := open(context.Background(), f.operator("fresh").options(1))
 					if err != nil {
 						return err
 					}
@@ -858,7 +859,7 @@ func TestLostLocks(t *testing.T) {
 func TestClusterFileIsRemembered(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		file := []byte("# ours\nkind: Cluster # \xff\r\n")
-		with := func(id string, content []byte) converge.Options {
+		with := func(id string, content []byte) options {
 			o := f.operator(id).options(1)
 			o.File = content
 			return o
@@ -867,13 +868,13 @@ func TestClusterFileIsRemembered(t *testing.T) {
 			t.Fatal(err)
 		}
 		changes := func(content []byte) (hosts []string) {
-			s, err := converge.Open(context.Background(), with("b", content))
+			s, err := open(context.Background(), with("b", content))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer s.Close()
 			for _, name := range f.names {
-				r, err := s.StoredConfig(context.Background(), name, false)
+				r, err := converge.ReadStoredConfig(context.Background(), s.Session, name, false)
 				if plane := strings.HasPrefix(name, "c"); plane && (err != nil || string(r.File) != string(file) ||
 					len(r.Inventory.Hosts) != len(f.names)) {
 					t.Errorf("%s stores %q, %+v, %v", name, r.File, r.Inventory, err)
@@ -924,4 +925,41 @@ func TestUnknownPodNetwork(t *testing.T) {
 			t.Errorf("without a cluster, got error %v and file stored as healthy: %t", err, healthy)
 		}
 	})
+}
+
+// options holds the settings of a session and of the apply that it runs.
+type options struct {
+	converge.Options
+	converge.ApplyOperation
+}
+
+// session runs operations as the commands do.
+type session struct {
+	*converge.Session
+	apply converge.ApplyOperation
+}
+
+func open(ctx context.Context, o options) (*session, error) {
+	s, err := converge.Open(ctx, o.Options)
+	return &session{s, o.ApplyOperation}, err
+}
+
+func (s *session) Plan(ctx context.Context) (*plan.Plan, error) { return s.Session.Plan(ctx, s.apply) }
+
+func (s *session) Apply(ctx context.Context, ask func(*plan.Plan) error) error {
+	_, err := s.apply.Run(ctx, s.Session, ask)
+	return err
+}
+
+func (s *session) Reset(ctx context.Context, names []string) error {
+	return converge.Reset{Hosts: names}.Run(ctx, s.Session)
+}
+
+func (s *session) Forget(ctx context.Context, names []string) error {
+	return converge.Forget{Hosts: names}.Run(ctx, s.Session)
+}
+
+// first returns the conditions of a component's first step on a host.
+func first(w converge.Input, host string) []plan.Condition {
+	return component.Context{FirstStep: w.FirstStep}.First(host)
 }

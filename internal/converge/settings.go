@@ -17,9 +17,9 @@ import (
 
 // checkSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
 // through, starting with the target version.
-func (w Input) checkSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+func (w upgradeState) checkSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
-	others, _ := w.intermediateBundles(wanted) // Input.stage reports missing bundles
+	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
 		if b != c.Bundle { // the components check the current bundle themselves
 			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),

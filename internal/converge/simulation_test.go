@@ -308,19 +308,19 @@ func (noBlobs) Open(digest string) (io.ReadCloser, error) {
 	return nil, errors.New("there is no " + digest)
 }
 
-func (o *simOperator) options(version int) converge.Options {
-	return converge.Options{
-		Cluster: &cluster.Cluster{Cluster: o.fleet.spec}, Components: o.components(version), Connect: o.connect,
+func (o *simOperator) options(version int) options {
+	return options{ApplyOperation: converge.ApplyOperation{Components: o.components(version)}, Options: converge.Options{
+		Cluster: &cluster.Cluster{Cluster: o.fleet.spec}, Connect: o.connect,
 		Blobs: noBlobs{}, Events: o.onEvent,
 		Holder: agent.Holder{Run: o.id, Who: "somebody", From: "somewhere", Since: time.Now(), Doing: "apply sim"},
 		Run:    run.Options{HealthyWithin: 30 * time.Second},
-	}
+	}}
 }
 
 func (o *simOperator) apply(ctx context.Context, version int) error {
 	p := o.options(version)
 	p.LockFirst = true
-	s, err := converge.Open(ctx, p)
+	s, err := open(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -329,7 +329,7 @@ func (o *simOperator) apply(ctx context.Context, version int) error {
 }
 
 func (o *simOperator) reset(ctx context.Context) error {
-	s, err := converge.Open(ctx, o.options(1))
+	s, err := open(ctx, o.options(1))
 	if err != nil {
 		return err
 	}
@@ -355,7 +355,7 @@ func (o *simOperator) components(version int) converge.Components {
 				continue
 			}
 			id := func(name string) plan.StepID { return plan.StepID{Host: h.Name, Name: name} }
-			prepare := plan.Step{StepID: id("prepare"), Requires: w.After(h.Name), Resources: []resource.Resource{
+			prepare := plan.Step{StepID: id("prepare"), Requires: first(w, h.Name), Resources: []resource.Resource{
 				files.NewFile("/etc/found.conf", "as it shall be\n"),
 				kernel.Module{Name: "br_netfilter"},
 				// Write this file after loading the module, so that a reboot during a reset does not load the module

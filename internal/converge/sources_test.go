@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -74,8 +73,8 @@ func (m multihomed) report(host string, addresses ...string) *facts.Interface {
 // apply returns the files that hold source addresses, and lets the control plane report its settings from then on.
 func (m multihomed) apply() map[string]string {
 	m.Helper()
-	w := Input{Cluster: m.cluster, Hosts: m.hosts, After: func(string) []plan.Condition { return nil }}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(m.cluster, m.hosts) }
+	w := Input{Cluster: m.cluster, Hosts: m.hosts}
+	w.Keys = newKeyring(machines{}.fetch).current(m.cluster, m.hosts)
 	b := everything()
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,
 		Blobs: []bundle.Blob{{MediaType: bundle.ProgramLayer, Title: "registry"}}})

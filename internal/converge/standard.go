@@ -62,8 +62,9 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	c.Hosts, searched = hostprep.KeepSearchDomains(c)
 	omitted := omissions{}
 	steps, problems := componentSteps(c, true, omitted)
-	keys, unknown := w.Keys()
-	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.checkSettingsOnUpgradePath(c, b), unknown)
+	keys := w.Keys
+	problems = slices.Concat(problems, searched, guards(c, w.External), onTheWay,
+		w.upgrade().checkSettingsOnUpgradePath(c, b), keys.Findings)
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true
@@ -117,3 +118,6 @@ func notReset(c component.Context) []string {
 	slices.Sort(list)
 	return slices.Compact(list)
 }
+
+// declaredComponents returns the components for code that needs their health checks, ports and workloads, but no steps.
+func declaredComponents() component.List { return Input{}.contents() }

@@ -76,7 +76,7 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 		f.Kubernetes = is[h.Name]
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	steps, problems := Standard(everything())(w)
 	if err := plan.Check(steps, groups(c)); err != nil {
 		t.Error(err)

@@ -190,21 +190,20 @@ type statusData struct {
 // queryTime is the time limit for a host to report its status.
 const queryTime = 40 * time.Second
 
-// Status collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
+// CollectStatus collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
 // reports everything else.
-func (s *Session) Status(ctx context.Context) (Status, error) {
+func CollectStatus(ctx context.Context, s *Session) (Status, error) {
 	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
-		lost: map[string]string{}, all: Input{}.contents()}
+		lost: map[string]string{}, all: declaredComponents()}
 	v.hosts, v.missing = s.Facts()
-	v.cluster = withRuntimesInUse(s.o.Cluster, v.hosts)
+	v.cluster = withRuntimesInUse(s.Cluster(), v.hosts)
 	var mu sync.Mutex
-	err := s.fleet.each(ctx, func(m *member) {
-		name := m.host.Name
+	err := s.Fleet().eachHost(ctx, func(name string) {
 		h := v.cluster.Host(name)
 		if _, answered := v.hosts[name]; !answered || h == nil {
 			return
 		}
-		found, unhealthy, err := s.queryHost(ctx, &v, *h)
+		found, unhealthy, err := queryHost(ctx, s, &v, *h)
 		mu.Lock()
 		defer mu.Unlock()
 		v.found[name], v.unhealthy[name] = found, unhealthy
@@ -215,19 +214,19 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s.queryAPI(ctx, &v)
-	if err := s.probePodNetwork(ctx, &v, nil); err != nil {
+	queryAPI(ctx, s, &v)
+	if err := probePodNetwork(ctx, s, &v, nil); err != nil {
 		return Status{}, err
 	}
 	return v.status(), ctx.Err()
 }
 
 // queryHost collects the health reports and probe results of the components on a host.
-func (s *Session) queryHost(ctx context.Context, v *statusData, h v1alpha1.Host) (found resource.Found,
+func queryHost(ctx context.Context, s *Session, v *statusData, h v1alpha1.Host) (found resource.Found,
 	unhealthy map[string]string, err error) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
-	client, err := s.fleet.connected(limited, h.Name)
+	client, err := s.Fleet().connected(limited, h.Name)
 	if err != nil {
 		return found, nil, err
 	}
@@ -246,7 +245,7 @@ func (s *Session) queryHost(ctx context.Context, v *statusData, h v1alpha1.Host)
 const kubeletUnit = "kubelet.service"
 
 // queryAPI reads the state of nodes and workloads from the API, trying each ready control plane until one succeeds.
-func (s *Session) queryAPI(ctx context.Context, v *statusData) {
+func queryAPI(ctx context.Context, s *Session, v *statusData) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	var failed []string
@@ -255,7 +254,7 @@ func (s *Session) queryAPI(ctx context.Context, v *statusData) {
 			failed = append(failed, h.Name+": "+v.lost[h.Name])
 			continue
 		}
-		client, err := s.fleet.connected(limited, h.Name)
+		client, err := s.Fleet().connected(limited, h.Name)
 		if err == nil {
 			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
 			var probes []resource.Probe

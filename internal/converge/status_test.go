@@ -372,9 +372,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 		"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "pause"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + image + ":v1"})
 	}
-	steps, _ := Standard(b)(Input{Cluster: w.cluster, Hosts: w.hosts, Keys: func() (Keys, []plan.Finding) {
-		return Keys{}, nil
-	}, After: func(string) []plan.Condition { return nil }})
+	steps, _ := Standard(b)(Input{Cluster: w.cluster, Hosts: w.hosts})
 	var ensured, looked []string
 	for _, s := range steps {
 		for _, p := range s.Ensures {

@@ -19,18 +19,18 @@ func TestStatusTakesNoLock(t *testing.T) {
 		}
 		f.hosts["c1"].die()
 		before := f.states()
-		busy, err := converge.Open(context.Background(), f.operator("b").options(1))
+		busy, err := open(context.Background(), f.operator("b").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer busy.Close()
 		err = busy.Apply(context.Background(), func(*plan.Plan) error {
-			s, err := converge.Open(context.Background(), f.operator("c").with(nil))
+			s, err := open(context.Background(), f.operator("c").with(nil))
 			if err != nil {
 				return err
 			}
 			defer s.Close()
-			status, err := s.Status(context.Background())
+			status, err := converge.CollectStatus(context.Background(), s.Session)
 			if err != nil || status.Healthy {
 				t.Errorf("got Healthy %t, error %v; want an unhealthy status", status.Healthy, err)
 			}
@@ -44,7 +44,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 			if !dead {
 				t.Errorf("c1 is not reported as unreachable: %+v", status.Findings)
 			}
-			_, err = s.Issue(context.Background(), nil, time.Hour)
+			_, err = converge.Issue(context.Background(), s.Session, nil, time.Hour)
 			if err == nil || !strings.Contains(err.Error(), "c0: no API server is installed") ||
 				!strings.Contains(err.Error(), "c1: the host is unreachable") {
 				t.Errorf("issuing a certificate without an API server returned %v", err)

@@ -72,13 +72,13 @@ func inputFor(t *testing.T, file string, is func(name string, f *facts.Host), le
 		is(h.Name, &f)
 		w.Hosts[h.Name] = f
 	}
-	w.External = recordedExternalEtcd(w)
+	w.External = recordedExternalEtcd(Snapshot{Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving})
 	w.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
 		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
 			client.Server{URL: url, Cluster: "c1"})}
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	return w
 }
 

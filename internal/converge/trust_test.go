@@ -2,7 +2,6 @@ package converge
 
 import (
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"net"
@@ -47,10 +46,6 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 	t.Helper()
 	var mu sync.Mutex
 	s, err := Open(t.Context(), Options{Cluster: w.Cluster, Events: func(event.Event) {},
-		Components: func(in Input) ([]plan.Step, []plan.Finding) {
-			in.Keys = w.Keys
-			return Standard(everything())(in)
-		},
 		Connect: func(_ context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -71,15 +66,16 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 		t.Fatal(err)
 	}
 	defer s.Close()
-	refused, err := s.rename(t.Context())
-	if err = errors.Join(err, s.connectDeparting(t.Context())); err != nil {
+	v, err := s.Snapshot(t.Context(), Needs{Renames: true, Leaving: true, Keys: true})
+	if err != nil || len(v.Missing) > 0 {
+		t.Fatal(err, v.Missing)
+	}
+	v.Keys = w.Keys
+	r, err := ApplyOperation{Components: Standard(everything())}.Next(v)
+	if err != nil {
 		t.Fatal(err)
 	}
-	hosts, missing := s.fileHosts()
-	if in, err = s.steps(t.Context(), hosts); err != nil || len(missing) > 0 {
-		t.Fatal(err, missing)
-	}
-	in.Problems = append(in.Problems, refused...)
+	in = plan.Input{Steps: r.Steps, Groups: r.Groups, Problems: r.Findings, Hosts: r.Complete.Hosts}
 	return in, contacted
 }
 
@@ -224,7 +220,7 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 		{"whether an upgrade has passed the point of no return",
 			facts.Kubernetes{Manifests: map[string]string{"etcd.yaml": "registry.k8s.io/etcd:9.9.9-0"}},
 			func(w Input) any {
-				return w.newerEtcd(&bundle.Bundle{
+				return w.upgrade().newerEtcd(&bundle.Bundle{
 					Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.4-0"}}})
 			}},
 	} {
@@ -250,7 +246,7 @@ func TestWorkerDoesNotSelectThePatchVersion(t *testing.T) {
 	w := runningAt(t, "v1.36.4", "kubernetesVersion: v1.37.1\n")
 	w.Bundles = []*bundle.Bundle{everything(), everythingOf("v1.36.8"), everythingOf("v1.36.4")}
 	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.36.8"}}
-	if got, _ := w.stage(w.Bundles[0]); got.bundle.Kubernetes != "v1.36.4" {
+	if got, _ := w.upgrade().stage(w.Bundles[0]); got.bundle.Kubernetes != "v1.36.4" {
 		t.Errorf("the first stage uses %s, want v1.36.4", got.bundle.Kubernetes)
 	}
 }

@@ -40,7 +40,7 @@ func clusterWithMount(t *testing.T, host string, m facts.DeclaredMount) Input {
 		}
 		w.Hosts[h.Name] = f
 	}
-	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).observe(c, w.Hosts) }
+	w.Keys = newKeyring(machines{}.fetch).current(c, w.Hosts)
 	return w
 }
 

@@ -157,7 +157,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 		w.Hosts[name] = h
 	}
 	w.Bundles = []*bundle.Bundle{everythingOf("v1.36.8")}
-	now, _ := w.stage(everything())
+	now, _ := w.upgrade().stage(everything())
 	if f.next = "v1.37.1"; now.ahead != nil {
 		f.next = "v1.37.1/1.36"
 	}
@@ -377,3 +377,5 @@ func (h *upgradedHost) Check(_ context.Context, probes []resource.Probe) (map[st
 func (h *upgradedHost) Remove(context.Context, []resource.ID, func(agent.Progress)) error { return nil }
 func (h *upgradedHost) Reset(context.Context, func(agent.Progress)) error                 { return nil }
 func (h *upgradedHost) Finish()                                                           {}
+
+func (h *upgradedHost) ResetWithData(context.Context, func(agent.Progress)) error { return nil }

@@ -17,6 +17,17 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
+// upgradeState holds the desired and observed state from which the stage of an upgrade follows.
+type upgradeState struct {
+	Cluster *cluster.Cluster
+	// Hosts holds the facts of the reachable hosts, by name.
+	Hosts map[string]facts.Host
+	// Bundles lists all available bundles, newest first. An upgrade needs those of the intermediate minor versions.
+	Bundles []*bundle.Bundle
+	// Restoring is true during a restore from a backup.
+	Restoring bool
+}
+
 // stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
 // newer binaries but emulate the older version, so the upgrade can still be rolled back. Once all of them do, the
 // second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
@@ -40,12 +51,12 @@ type server struct {
 }
 
 // servers returns the API servers of a running cluster, in the order of the cluster file.
-func (w Input) servers() []server {
+func (w upgradeState) servers() []server {
 	var list []server
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		f := w.Hosts[h.Name]
 		s := server{host: h.Name, version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
-		if s.version == "" || !w.running() {
+		if s.version == "" || !bootstrapped(w.Hosts) {
 			continue
 		}
 		s.effectiveMinor = minor(s.version)
@@ -59,7 +70,7 @@ func (w Input) servers() []server {
 }
 
 // stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
-func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
+func (w upgradeState) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
 	other := slices.IndexFunc(servers,
 		func(s server) bool { return s.version != wanted.Kubernetes || s.effectiveMinor != to })
@@ -73,7 +84,7 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
 				is.version, is.host, wanted.Kubernetes)}}
 	}
-	if w.Restore != nil {
+	if w.Restoring {
 		return last, nil // skip the upgrade checks, because the restore discards the stored data
 	}
 	servers, problems := w.checkDowngrade(wanted, servers)
@@ -119,7 +130,7 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
 // wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
-func (w Input) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+func (w upgradeState) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
 	servers, to := w.servers(), minor(wanted.Kubernetes)
 	reached := to
 	for _, s := range servers {
@@ -137,7 +148,7 @@ func (w Input) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle
 
 // minorStage returns the stage of the upgrade from the given minor version to the next. The ahead argument is true if
 // all API servers already run the newer binaries.
-func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
+func (w upgradeState) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
 	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
 	if lacks != nil {
 		return stage{bundle: wanted}, lacks
@@ -182,7 +193,7 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 
 // checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
 // minor version is older than the version of an API server or of etcd.
-func (w Input) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
+func (w upgradeState) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
 	to := minor(wanted.Kubernetes)
 	var others []server
 	var newer []plan.Finding
@@ -221,12 +232,12 @@ func (w Input) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server
 // changesMinor reports whether a minor upgrade has started and is not finished. Whether the previous cluster file can
 // still roll it back depends on the stage, which the plan explains.
 func changesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
-	w := Input{Cluster: c, Hosts: hosts}
+	w := upgradeState{Cluster: c, Hosts: hosts}
 	return slices.ContainsFunc(w.servers(), func(s server) bool { return w.olderKubelet(minor(s.version)) != "" })
 }
 
 // olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
-func (w Input) olderKubelet(than int) string {
+func (w upgradeState) olderKubelet(than int) string {
 	for _, h := range w.Cluster.Hosts {
 		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && minor(is) < than && w.Cluster.HasKubelet(h) {
 			return h.Name
@@ -236,7 +247,7 @@ func (w Input) olderKubelet(than int) string {
 }
 
 // newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
-func (w Input) newerEtcd(b *bundle.Bundle) string {
+func (w upgradeState) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
 	is := etcdVersion(image.Name)
 	for _, h := range w.Cluster.Hosts {
@@ -255,7 +266,7 @@ func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.
-func (w Input) secondStageBlockers(servers []server) []plan.Finding {
+func (w upgradeState) secondStageBlockers(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
@@ -284,7 +295,7 @@ func (w Input) secondStageBlockers(servers []server) []plan.Finding {
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
 // version that the hosts run, or one for a newer patch.
-func (w Input) bundleForMinor(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
+func (w upgradeState) bundleForMinor(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
 	if version == minor(wanted.Kubernetes) {
 		return wanted, nil
 	}

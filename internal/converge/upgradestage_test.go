@@ -92,7 +92,7 @@ func TestStages(t *testing.T) {
 				wanted = b
 			}
 		}
-		got, problems := w.stage(wanted)
+		got, problems := w.upgrade().stage(wanted)
 		stage, says := got.bundle.Kubernetes, ""
 		if got.ahead != nil {
 			stage += ", ahead " + got.ahead.Kubernetes
@@ -116,11 +116,11 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
 	w.Bundles = []*bundle.Bundle{everything(), everythingOf("v1.36.8")}
 	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.35.12"}}
-	if got, says := w.stage(w.Bundles[0]); got != (stage{bundle: w.Bundles[1]}) {
+	if got, says := w.upgrade().stage(w.Bundles[0]); got != (stage{bundle: w.Bundles[1]}) {
 		t.Errorf("with an older kubelet, got the wrong stage and findings %v", says)
 	}
 	delete(w.Hosts, "w1")
-	if got, says := w.stage(w.Bundles[0]); got.ahead == nil {
+	if got, says := w.upgrade().stage(w.Bundles[0]); got.ahead == nil {
 		t.Errorf("with an unreachable worker, got the wrong stage and findings %v", says)
 	}
 }

@@ -2,13 +2,10 @@ package converge
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -26,13 +23,13 @@ type Issued struct {
 
 // Issue requests a user certificate from the API, through the first control plane whose API server is ready. If the
 // connection to that host is lost, it tries the next one. It takes no locks.
-func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) (Issued, error) {
+func Issue(ctx context.Context, s *Session, request []byte, ttl time.Duration) (Issued, error) {
 	var issued Issued
 	err := s.withAPI(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		certificate, err := client.Certify(ctx, kubeapi.UserCertificate{API: api, Request: request, TTL: ttl})
 		if err == nil {
 			hosts, _ := s.Facts()
-			issued = Issued{Certificate: certificate, CA: s.clusterCA(from.Name), Host: from,
+			issued = Issued{Certificate: certificate, CA: clusterCA(s, from.Name), Host: from,
 				Former: hosts[from.Name].Kubernetes.Keys.Key(rotation.Kubernetes).Retired}
 		}
 		return err
@@ -41,33 +38,7 @@ func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) 
 }
 
 // clusterCA returns a control plane's copy of the CA certificate that signs the API server's certificates.
-func (s *Session) clusterCA(host string) []byte {
+func clusterCA(s *Session, host string) []byte {
 	hosts, _ := s.Facts()
 	return []byte(hosts[host].Kubernetes.CAs[pki.Kubernetes].Certificate)
-}
-
-// readyControlPlanes returns the control planes whose API servers are ready.
-func readyControlPlanes(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
-	var list []v1alpha1.Host
-	for _, h := range c.With(v1alpha1.ControlPlane) {
-		if hosts[h.Name].Kubernetes.API {
-			list = append(list, h)
-		}
-	}
-	return list
-}
-
-// notReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.
-func notReadyReasons(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
-	var reasons []string
-	for _, h := range c.With(v1alpha1.ControlPlane) {
-		why := "the API server is not ready (/readyz)"
-		if _, answered := hosts[h.Name]; !answered {
-			why = "the host is unreachable: " + strings.TrimPrefix(missing[h.Name], h.Name+": ")
-		} else if hosts[h.Name].Kubernetes.Manifests["kube-apiserver.yaml"] == "" {
-			why = "no API server is installed"
-		}
-		reasons = append(reasons, h.Name+": "+why)
-	}
-	return reasons
 }

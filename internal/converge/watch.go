@@ -2,7 +2,6 @@ package converge
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -12,7 +11,7 @@ import (
 // callback before each refresh and the show callback with the result. Unreachable hosts, including those that were
 // never reachable, are reconnected in the background without delaying a refresh. Watch returns when ctx is done or the
 // show callback fails.
-func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), show func(Status) error) error {
+func Watch(ctx context.Context, s *Session, every time.Duration, begin func(), show func(Status) error) error {
 	trying, stop := context.WithCancel(ctx)
 	var tries errgroup.Group
 	tries.SetLimit(maxHandshakes)
@@ -22,14 +21,14 @@ func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), 
 	}()
 	for {
 		begin()
-		status, err := s.Status(ctx)
+		status, err := CollectStatus(ctx, s)
 		if err != nil {
 			return err
 		}
 		if err := show(status); err != nil {
 			return err
 		}
-		if err := s.fleet.retry(trying, &tries); err != nil {
+		if err := s.Fleet().retry(trying, &tries); err != nil {
 			return err
 		}
 		timer := time.NewTimer(every)
@@ -39,59 +38,8 @@ func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), 
 			timer.Stop()
 			return ctx.Err()
 		}
-		if err := s.fleet.refreshFacts(ctx); err != nil {
+		if err := s.Fleet().refreshFacts(ctx); err != nil {
 			return err
 		}
 	}
-}
-
-// refreshFacts gathers the facts of the connected hosts, without connecting to any others.
-func (f *fleet) refreshFacts(ctx context.Context) error {
-	return f.each(ctx, func(m *member) {
-		if m.acquire(ctx) != nil {
-			return
-		}
-		defer m.release()
-		if f.connectedTo(m) {
-			m.facts, m.err = m.client.Hello(ctx)
-		}
-	})
-}
-
-// retry starts a connection attempt for every disconnected host that has none in progress. It does not wait for the
-// attempts.
-func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
-	for _, m := range f.members {
-		if err := m.acquire(ctx); err != nil {
-			return err
-		}
-		if !f.connectedTo(m) && !m.connecting {
-			// If the concurrency limit is reached, the next call tries again.
-			m.connecting = tries.TryGo(func() error {
-				start := time.Now()
-				client, of, err := f.reach(ctx, m.host)
-				// any goroutine that is using the host releases it when its context ends
-				_ = m.acquire(context.Background())
-				defer m.release()
-				m.connecting = false
-				_ = f.recordAttempt(ctx, m, time.Since(start), client, of, err) // the error is stored in m.err
-				return nil
-			})
-		}
-		m.release()
-	}
-	return nil
-}
-
-// connectedTo reports whether the host is connected, and records and reports a lost connection. The caller must have
-// called m.acquire.
-func (f *fleet) connectedTo(m *member) bool {
-	before := m.client != nil
-	if f.alive(m) {
-		return true
-	}
-	if before {
-		m.err = fmt.Errorf("%s: the connection was lost; reconnecting", m.host.Name)
-	}
-	return false
 }

@@ -42,7 +42,7 @@ func TestWatch(t *testing.T) {
 		defer cancel()
 		var shown [][]string // the unreachable hosts at each status refresh
 		begun, last := 0, time.Now()
-		err := s.Watch(ctx, every, func() { begun++ }, func(status converge.Status) error {
+		err := converge.Watch(ctx, s.Session, every, func() { begun++ }, func(status converge.Status) error {
 			shown = append(shown, unreachable(status))
 			if took := time.Since(last); took > every+time.Second {
 				t.Errorf("refresh %d came %s after the previous one", len(shown), took)
@@ -96,12 +96,12 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 		defer s.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err := s.Watch(ctx, time.Hour, func() {}, func(converge.Status) error { return nil }); !errors.Is(err,
+		if err := converge.Watch(ctx, s.Session, time.Hour, func() {}, func(converge.Status) error { return nil }); !errors.Is(err,
 			context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}
 		broken := errors.New("nobody reads")
-		if err := s.Watch(context.Background(), time.Hour, func() {}, func(converge.Status) error {
+		if err := converge.Watch(context.Background(), s.Session, time.Hour, func() {}, func(converge.Status) error {
 			return broken
 		}); !errors.Is(err, broken) {
 			t.Errorf("%v", err)

@@ -365,7 +365,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	}
 	defer func() { _ = journal.Close() }()
 	s, err := converge.Open(ctx, converge.Options{
-		Cluster: c, Components: hostPreparation(all[0]), Connect: converge.OverSSH(dialer, binary, nil),
+		Cluster: c, Connect: converge.OverSSH(dialer, binary, nil),
 		Blobs:  blobsOf{store},
 		Events: func(v event.Event) { journal.Record(v); view.Event(v) },
 		Holder: agent.Holder{Run: id, Who: "somebody", From: "here", Since: time.Now(), Doing: doing},
@@ -374,10 +374,12 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	defer s.Close()
+	apply := converge.ApplyOperation{Components: hostPreparation(all[0])}
 	if doing == "apply" {
-		return s.Apply(ctx, func(p *plan.Plan) error { return p.Text(w, plan.TextOptions{Lines: 20}) })
+		_, err := apply.Run(ctx, s, func(p *plan.Plan) error { return p.Text(w, plan.TextOptions{Lines: 20}) })
+		return err
 	}
-	p, err := s.Plan(ctx)
+	p, err := s.Plan(ctx, apply)
 	if err != nil {
 		return err
 	}
@@ -387,7 +389,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 // hostPreparation returns the components that prepare hosts, without the packages that other components need.
 func hostPreparation(b *bundle.Bundle) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
-		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, Begin: w.After}
+		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, FirstStep: w.FirstStep}
 		clocks := timesync.Input{Context: c}
 		c.All = component.List{timesync.Component(hostprep.Provides)}
 		steps, problems := hostprep.Steps(c)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -144,10 +145,10 @@ files:
 func TestOnlyHostsThatAnsweredHaveSteps(t *testing.T) {
 	hosts := both(server)
 	delete(hosts, "cp1")
-	first := plan.Condition{Name: "first"}
 	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(),
-		Begin: func(string) []plan.Condition { return []plan.Condition{first} }})
-	if len(steps) != 1 || steps[0].Host != "w1" || len(steps[0].Requires) != 1 || steps[0].Requires[0].Name != "first" {
+		FirstStep: "first"})
+	if len(steps) != 1 || steps[0].Host != "w1" || len(steps[0].Requires) != 1 ||
+		!slices.Equal(steps[0].Requires[0].Of, []plan.StepID{{Host: "w1", Name: "first"}}) {
 		t.Errorf("unexpected steps: %+v", steps)
 	}
 }

@@ -204,7 +204,7 @@ func Make(in Input) (*Plan, error) {
 			p.Problems = append(p.Problems, w)
 		}
 		if i := slices.IndexFunc(byHost[h], func(s Step) bool { return s.Reset }); i >= 0 {
-			if len(d.removals) > 0 {
+			if len(d.removals) > 0 || byHost[h][i].WithData {
 				p.Steps = append(p.Steps, reset(byHost[h][i]))
 			}
 			continue

@@ -69,6 +69,9 @@ type Step struct {
 	Leaves string
 	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
 	Reset bool
+	// WithData, with Reset, also deletes etcd data that was not released, and resets the host whatever was observed on
+	// it. Only "kubewright reset" sets it.
+	WithData bool
 	// Incomplete marks a placeholder for steps of its host that could not be computed. Resources that no step mentions
 	// are then not known to be orphaned, so the host gets no cleanup.
 	Incomplete bool
@@ -87,6 +90,9 @@ type Condition struct {
 	AtLeast int
 	// Mostly makes the condition hold once all its steps have ended and at most a tenth of them, rounded up, failed.
 	Mostly bool
+	// Ended makes the condition hold once all its steps have ended, even if they failed. It orders steps that do not
+	// depend on each other.
+	Ended bool
 }
 
 // Needed returns the number of steps that must be done.

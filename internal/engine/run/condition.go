@@ -57,10 +57,12 @@ func (c need) tally(host string) (t tally) {
 // keeps the condition from being met, judge also returns that failure.
 func (c need) judge(t tally) (verdict, *becauseError) {
 	needed := c.Needed()
-	if c.Mostly {
-		if t.unfinished > 0 {
-			return pending, nil
-		}
+	switch {
+	case (c.Mostly || c.Ended) && t.unfinished > 0:
+		return pending, nil
+	case c.Ended:
+		return satisfied, nil
+	case c.Mostly:
 		needed -= (len(c.of) + 9) / 10
 	}
 	switch {

@@ -28,6 +28,8 @@ type Host interface {
 	Check(ctx context.Context, probes []resource.Probe) (map[string]string, error)
 	// Reset removes everything that Kubewright installed on the host, including its own records.
 	Reset(ctx context.Context, progress func(agent.Progress)) error
+	// ResetWithData is like Reset, but also deletes etcd data that was not released.
+	ResetWithData(ctx context.Context, progress func(agent.Progress)) error
 	// Finish makes running calls return after their current resource.
 	Finish()
 }

@@ -206,6 +206,13 @@ func (h *host) Reset(context.Context, func(agent.Progress)) error {
 	return nil
 }
 
+func (h *host) ResetWithData(context.Context, func(agent.Progress)) error {
+	h.l.mu.Lock()
+	defer h.l.mu.Unlock()
+	h.l.record("reset with data", id(h.name, ""))
+	return nil
+}
+
 func (h *host) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
 	if h.l.check == nil {
 		return nil, nil

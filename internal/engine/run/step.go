@@ -106,6 +106,8 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 		}
 	}
 	switch {
+	case n.Reset && n.WithData:
+		return h.ResetWithData(ctx, progress)
 	case n.Reset:
 		return h.Reset(ctx, progress)
 	case len(removals) > 0:
