@@ -175,7 +175,7 @@ func notChecked(why string) []Check {
 // evicts Pods below 10 % (imageGCHighThresholdPercent 85, and evictionHard nodefs.available 10 % and imagefs.available
 // 15 % in kubelet.config.k8s.io/v1beta1).
 const (
-	imageFree = 0.15
+	imageFree = minImageFree
 	evictFree = 0.10
 	filesFree = 0.05
 	// minFreeBytes is the minimum free space on file systems that the kubelet does not monitor.

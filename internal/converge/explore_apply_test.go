@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // round holds the state that the test's safety rules need while one plan is running.
@@ -199,12 +200,12 @@ func (w *clusterModel) checkDrained(step plan.StepID) {
 func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	w.checkPrerequisites(step, "drains a node")
 	h := w.input.Cluster.Host(node)
-	if h == nil || !w.ready(node, kubeletUnit) {
+	if h == nil || !w.ready(node, systemd.KubeletUnit) {
 		return
 	}
 	for _, other := range w.input.Cluster.Hosts {
 		if other.Name != node && cluster.GroupOf(other) == cluster.GroupOf(*h) && w.machines[other.Name].drained &&
-			w.ready(other.Name, kubeletUnit) && w.drains(other.Name) {
+			w.ready(other.Name, systemd.KubeletUnit) && w.drains(other.Name) {
 			w.violation("%s runs while %s is drained", step, other.Name)
 		}
 	}

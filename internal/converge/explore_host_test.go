@@ -76,7 +76,7 @@ func (h modelHost) Reset(context.Context, func(agent.Progress)) error {
 		for _, id := range slices.Clone(a.m.owned) {
 			a.remove(id)
 		}
-		a.m.facts.Kubernetes, a.m.inactive[kubeletUnit] = facts.Kubernetes{}, true
+		a.m.facts.Kubernetes, a.m.inactive[systemd.KubeletUnit] = facts.Kubernetes{}, true
 		return nil
 	})
 }
@@ -178,13 +178,13 @@ func (a *action) apply(r resource.Resource) error {
 	case credential.NoCAKey:
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
 	case kubeapi.Drain:
-		if r.Returns && !a.ready(r.Node, kubeletUnit) {
+		if r.Returns && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}
 		a.checkDrain(a.step, r.Node)
 		a.machines[r.Node].drained = true
 	case kubeapi.Node:
-		if !a.ready(r.Name, kubeletUnit) {
+		if !a.ready(r.Name, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not report")
 		}
 		if a.drains(r.Name) {

@@ -102,9 +102,9 @@ func newMachine(f facts.Host) *machine {
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
 	m := &machine{files: map[string]string{}, data: map[string]bool{}, released: map[string]bool{},
 		restarting: map[string]bool{}, broken: map[string]bool{}, registered: k.Joined,
-		inactive: map[string]bool{kubeletUnit: true, runtimeUnit: true}, localEtcd: k.Manifests["etcd.yaml"] != ""}
+		inactive: map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true}, localEtcd: k.Manifests["etcd.yaml"] != ""}
 	if k.Joined || len(k.Manifests) > 0 {
-		m.inactive = map[string]bool{kubeletUnit: k.Checkpoints.Down}
+		m.inactive = map[string]bool{systemd.KubeletUnit: k.Checkpoints.Down}
 		k.KubeletVersion = cmp.Or(k.KubeletVersion, component.APIVersion(f), "v1.37.1")
 		k.Runtime = cmp.Or(k.Runtime, v1alpha1.Containerd)
 	}
@@ -171,7 +171,7 @@ func (i manifestInfo) local() bool { return strings.Contains(i.etcdServers, "127
 func (m *machine) services() []string {
 	var names []string
 	if m.facts.Kubernetes.Runtime != "" {
-		names = []string{kubeletUnit, runtimeUnit}
+		names = []string{systemd.KubeletUnit, runtimeUnit}
 	}
 	for _, pod := range []string{facts.MainEtcd, facts.EventsEtcd, apiServer, scheduler} {
 		if m.facts.Kubernetes.Manifests[pod+".yaml"] != "" {
@@ -205,7 +205,7 @@ func (w *clusterModel) running(host, service string) bool {
 	if w.lost(host) || m.restarting[service] || m.broken[service] || w.hasFault(serviceIsDown, host, service) {
 		return false
 	}
-	if service == kubeletUnit || service == runtimeUnit {
+	if service == systemd.KubeletUnit || service == runtimeUnit {
 		return !m.inactive[service]
 	}
 	return m.facts.Kubernetes.Manifests[service+".yaml"] != ""
@@ -295,7 +295,7 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 	f := w.machines[host].facts
 	k := &f.Kubernetes
 	k.Manifests, k.Settings, k.CAs = maps.Clone(k.Manifests), maps.Clone(k.Settings), maps.Clone(k.CAs)
-	k.Kubelet, k.API = w.ready(host, kubeletUnit), w.ready(host, apiServer)
+	k.Kubelet, k.API = w.ready(host, systemd.KubeletUnit), w.ready(host, apiServer)
 	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
 	k.Checkpoints.Down = k.Checkpoints != facts.Checkpoints{} && !k.Kubelet
 	k.Etcd, k.Events = w.etcdFacts(host, facts.MainEtcd), w.etcdFacts(host, facts.EventsEtcd)

@@ -40,7 +40,7 @@ func (w *clusterModel) observe(host string, steps []plan.Step) plan.Observation 
 		}
 	}
 	if w.input.Cluster.Host(host) == nil && w.machines[host].facts.Kubernetes.Runtime != "" {
-		o.Removals = append(o.Removals, systemd.Unit{Name: kubeletUnit}.ID())
+		o.Removals = append(o.Removals, systemd.Unit{Name: systemd.KubeletUnit}.ID())
 	}
 	return o
 }
@@ -167,7 +167,7 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 		return w.running(host, p.Name) && w.running(host, runtimeUnit)
 	case systemd.HTTPAnswers:
 		if p.Name == "kubelet" {
-			return w.ready(host, kubeletUnit)
+			return w.ready(host, systemd.KubeletUnit)
 		}
 		if slices.Contains([]string{facts.MainEtcd, facts.EventsEtcd, apiServer, scheduler}, p.Name) {
 			return w.ready(host, p.Name)
@@ -177,9 +177,9 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	case etcdmember.Healthy:
 		return w.ready(p.URLs[0], etcdOfClient(p.Client))
 	case kubeapi.NodeReady:
-		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, kubeletUnit)
+		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, systemd.KubeletUnit)
 	case kubeapi.CriticalPodsRun:
-		return w.apiReady() && w.ready(p.Node, kubeletUnit)
+		return w.apiReady() && w.ready(p.Node, systemd.KubeletUnit)
 	case kubeapi.Rollout:
 		return w.apiReady()
 	}

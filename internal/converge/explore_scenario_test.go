@@ -135,7 +135,7 @@ func (s *scenario) modelled(step plan.Step) []resource.Resource {
 				kept = append(kept, r)
 			}
 		case systemd.Unit:
-			if r.Name == kubeletUnit || r.Name == runtimeUnit {
+			if r.Name == systemd.KubeletUnit || r.Name == runtimeUnit {
 				kept = append(kept, r)
 			}
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 var exhaustive = flag.Bool("exhaustive", false,
@@ -152,7 +153,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	}
 	// Random pairs of faults rarely hit the same service twice, which is when quorum is at stake, so add such pairs
 	// explicitly.
-	for _, service := range []string{scheduler, apiServer, kubeletUnit} {
+	for _, service := range []string{scheduler, apiServer, systemd.KubeletUnit} {
 		cases = append(cases, []injection{{kind: serviceIsDown, host: "cp1", subject: service},
 			{kind: serviceIsDown, host: "cp2", subject: service}})
 	}
@@ -195,11 +196,11 @@ func TestRepairsGoOnBesideAFailure(t *testing.T) {
 		t.Run(f.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newModel(t, s, trial{faults: []injection{f}})
-				w.machines["w2"].inactive[kubeletUnit] = true
+				w.machines["w2"].inactive[systemd.KubeletUnit] = true
 				if err := w.apply(); err == nil {
 					t.Error("apply reports success despite the fault")
 				}
-				if !w.running("w2", kubeletUnit) {
+				if !w.running("w2", systemd.KubeletUnit) {
 					t.Errorf("the kubelet of w2 was not started:\n%s", w.history())
 				}
 			})

@@ -22,7 +22,7 @@ const externalTime = 10 * time.Second
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
 func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcomponent.External, []plan.Finding, error) {
-	x := recordedExternalEtcd(w)
+	x := recordedExternalEtcd(w.Cluster, w.Hosts, w.Leaving)
 	if !w.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
 	}
@@ -70,15 +70,15 @@ func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcompon
 }
 
 // recordedExternalEtcd returns what the hosts record about the external etcd.
-func recordedExternalEtcd(w Snapshot) etcdcomponent.External {
-	x := etcdcomponent.External{Cluster: w.Cluster, Hosts: component.Context{Hosts: w.Hosts,
-		Leaving: w.Leaving}.AllFacts()}
-	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
-		if _, answered := w.Hosts[h.Name]; !answered {
+func recordedExternalEtcd(c *cluster.Cluster, hosts map[string]facts.Host, leaving []facts.Leaver) etcdcomponent.External {
+	x := etcdcomponent.External{Cluster: c, Hosts: component.Context{Hosts: hosts,
+		Leaving: leaving}.AllFacts()}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if _, answered := hosts[h.Name]; !answered {
 			x.Unreachable = append(x.Unreachable, h.Name)
 		}
 	}
-	for _, l := range w.Leaving {
+	for _, l := range leaving {
 		if l.Host == nil && slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) {
 			x.Unreachable = append(x.Unreachable, l.Name)
 		}

@@ -406,7 +406,7 @@ func (v *statusData) addNodeFindings(f *findingList, s Status) {
 		called[was.Name] = name
 	}
 	for _, n := range s.Nodes {
-		_, kubelet := v.unhealthy[n.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
+		_, kubelet := v.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		switch {
 		case n.State == Unhealthy && n.Why == uninitialized:
 			f.fail(n.Name, "no Pods are scheduled on the node: "+n.Why,

@@ -242,38 +242,42 @@ func missingRemedy(unreachable int) string {
 }
 
 // makeFresh generates the keys of a new cluster, once.
-func (k *keyring) makeFresh(c *cluster.Cluster) error {
-	if k.fresh != nil {
-		return nil
+func (k *keyring) makeFresh(c *cluster.Cluster) (err error) {
+	if k.fresh == nil {
+		k.fresh, err = generate(c)
 	}
+	return err
+}
+
+// generate returns new key files for a cluster, by path.
+func generate(c *cluster.Cluster) (map[string][]byte, error) {
 	fresh := map[string][]byte{}
 	algorithm := pki.Algorithm(c.Certificates.Algorithm)
 	validity, err := time.ParseDuration(c.Certificates.AuthorityValidity)
 	if err != nil {
-		return fmt.Errorf("certificates.authorityValidity: %w", err)
+		return nil, fmt.Errorf("certificates.authorityValidity: %w", err)
 	}
 	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.FrontProxy} {
 		pair, err := pki.NewCA(name.CommonName(), algorithm, validity, time.Now())
 		if err != nil {
-			return fmt.Errorf("generating the CA %s: %w", name, err)
+			return nil, fmt.Errorf("generating the CA %s: %w", name, err)
 		}
 		fresh[name.Path()], fresh[name.KeyPath()] = pair.Certificate, pair.Key
 	}
 	fresh[credential.ServiceAccountKey], fresh[credential.ServiceAccountPublic], err = pki.NewServiceAccount(algorithm)
 	if err != nil {
-		return fmt.Errorf("generating the service account keys: %w", err)
+		return nil, fmt.Errorf("generating the service account keys: %w", err)
 	}
 	if c.Encryption.Provider != "none" {
 		if fresh[credential.EncryptionConfig], err = pki.NewEncryption(c.Encryption.Provider, "key1",
 			c.Encryption.Resources); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if fresh[credential.BackupKey], err = pki.NewBackupKey(); err != nil {
-		return fmt.Errorf("generating the backup key: %w", err)
+		return nil, fmt.Errorf("generating the backup key: %w", err)
 	}
-	k.fresh = fresh
-	return nil
+	return fresh, nil
 }
 
 // makeBackupKey generates the backup key, once, for a cluster that predates the backup feature. It returns the key's

@@ -55,14 +55,14 @@ func (m machines) fetch(_ context.Context, host string) (map[string][]byte, erro
 	return m[host], nil
 }
 
-// freshKeys generates the keys of a new cluster.
+// freshKeys returns new key files for a cluster, by path.
 func freshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
 	t.Helper()
-	k := newKeyring(nil)
-	if err := k.makeFresh(c); err != nil {
+	keys, err := generate(c)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return k.fresh
+	return keys
 }
 
 // factsWithKeys returns the facts of a host that has the given shared files.

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // LogRequest selects the log of a component on a host.
@@ -34,7 +35,7 @@ type LogRequest struct {
 
 // componentUnits maps the components that run as systemd units to their unit names.
 func componentUnits(c *cluster.Cluster) map[string]string {
-	units := map[string]string{"kubelet": kubeletUnit, "endpoint": loadbalancer.Unit, "time": timesync.Unit}
+	units := map[string]string{"kubelet": systemd.KubeletUnit, "endpoint": loadbalancer.Unit, "time": timesync.Unit}
 	for _, h := range c.Hosts {
 		for _, unit := range facts.RuntimeNamed(c.RuntimeOf(h).Name).Units() {
 			units[strings.TrimSuffix(unit, ".service")] = unit

@@ -59,11 +59,11 @@ func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	var list []plan.Finding
 	for _, r := range rooms {
 		needs := float64(v.imageSize(v.Hosts[host].Kubernetes.KubeletVersion))
-		if float64(r.Free)-needs < imageFree*float64(r.Size) {
+		if float64(r.Free)-needs < minImageFree*float64(r.Size) {
 			list = append(list, plan.Finding{Host: host, Careful: true,
 				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
 					"disk free; by default the kubelet then evicts Pods", v.to, units.BytesSize(needs), r.Dir,
-					imageFree*100),
+					minImageFree*100),
 				Remedy: "Free disk space first: delete old logs and unused images (\"crictl rmi --prune\")"})
 		}
 	}
@@ -135,3 +135,6 @@ func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Find
 	}
 	return problems
 }
+
+// minImageFree is the share of the image file system below which the kubelet evicts Pods by default.
+const minImageFree = 0.15

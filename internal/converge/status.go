@@ -241,9 +241,6 @@ func queryHost(ctx context.Context, s *Session, v *statusData, h v1alpha1.Host) 
 	return found, unhealthy, err
 }
 
-// kubeletUnit is the kubelet's standard systemd unit name.
-const kubeletUnit = "kubelet.service"
-
 // queryAPI reads the state of nodes and workloads from the API, trying each ready control plane until one succeeds.
 func queryAPI(ctx context.Context, s *Session, v *statusData) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)

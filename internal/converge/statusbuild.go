@@ -127,7 +127,7 @@ func (v *statusData) nodes() []NodeStatus {
 		} else if why == "" {
 			s.State, s.Why = Unhealthy, "the kubelet has not registered the node"
 		}
-		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
+		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		if kubelet != "" && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
 			s.State, s.Why = Unhealthy, kubelet

@@ -72,7 +72,7 @@ func inputFor(t *testing.T, file string, is func(name string, f *facts.Host), le
 		is(h.Name, &f)
 		w.Hosts[h.Name] = f
 	}
-	w.External = recordedExternalEtcd(Snapshot{Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving})
+	w.External = recordedExternalEtcd(w.Cluster, w.Hosts, w.Leaving)
 	w.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
 		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
@@ -330,7 +330,7 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
 		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)
 	}
-	w.unhealthy["cp2"][systemd.UnitActive{Name: kubeletUnit}.ID().String()] = "kubelet.service is failed"
+	w.unhealthy["cp2"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] = "kubelet.service is failed"
 	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Host != "cp2" {
 		t.Errorf("got findings %v; want one for cp2", s.Findings)
 	}
