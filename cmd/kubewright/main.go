@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/kubewright/kubewright/internal/cli"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/component/all"
 )
 
-func main() { os.Exit(cli.Main(os.Args[1:], converge.Standard)) }
+func main() { os.Exit(cli.Main(os.Args[1:], all.Standard)) }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -135,9 +136,9 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 // withTroubleshootingHints adds suggested commands to the error of a failed apply: doctor to find the cause, and
 // recover-config to roll back. It adds nothing to JSON output or after an interrupt.
 func withTroubleshootingHints(ctx context.Context, output, file string, err error) error {
-	left, incomplete := errors.AsType[*converge.IncompleteError](err)
+	left, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
-	pods, network := errors.AsType[*converge.PodNetworkError](err)
+	pods, network := errors.AsType[*status.PodNetworkError](err)
 	if output != "text" || ctx.Err() != nil || !incomplete && !unreachable && !network {
 		return err
 	}
@@ -162,7 +163,7 @@ func withTroubleshootingHints(ctx context.Context, output, file string, err erro
 
 // onlyBlocked reports whether a run stopped only because its plan was blocked. The plan then already states the cause
 // and the fix, and doctor would add nothing.
-func onlyBlocked(e *converge.IncompleteError) bool {
+func onlyBlocked(e *engine.IncompleteError) bool {
 	blocked := e.Plan.Blocked() || e.Plan.Counts().Blocked > 0
 	return blocked && len(e.Plan.Missing) == 0 && len(e.Result.Failed) == 0
 }
@@ -178,5 +179,5 @@ func confirmPlan(c *cobra.Command, p *plan.Plan, consent nameConfirmation, saved
 	case consent.yes || saved:
 		return nil
 	}
-	return ask(c, "Apply this plan?", converge.ErrDeclined)
+	return ask(c, "Apply this plan?", engine.ErrDeclined)
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -49,7 +50,7 @@ func TestApplyWantsConsent(t *testing.T) {
 func TestToDoctor(t *testing.T) {
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
-	incomplete := &converge.IncompleteError{Plan: &plan.Plan{}}
+	incomplete := &engine.IncompleteError{Plan: &plan.Plan{}}
 	for _, c := range []struct {
 		name   string
 		ctx    context.Context
@@ -62,9 +63,9 @@ func TestToDoctor(t *testing.T) {
 		{"a step failed, with JSON output", t.Context(), "json", incomplete, false},
 		{"control plane nodes are unreachable", t.Context(), "text", &run.FewLocksError{CoreHosts: 3, Held: 1,
 			Err: errors.New("cp1 does not answer")}, true},
-		{"interrupted", interrupted, "text", converge.ErrInterrupted, false},
+		{"interrupted", interrupted, "text", engine.ErrInterrupted, false},
 		{"interrupted when a step had failed", interrupted, "text", incomplete, false},
-		{"declined", t.Context(), "text", converge.ErrDeclined, false},
+		{"declined", t.Context(), "text", engine.ErrDeclined, false},
 		{"another run holds the locks", t.Context(), "text", &run.BusyError{Host: "cp1"}, false},
 	} {
 		got := withTroubleshootingHints(c.ctx, c.output, clusterFile, c.err)
@@ -98,7 +99,7 @@ func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
 		"refused and unreachable": {plan: plan.Plan{Problems: refused, Missing: missing}, doctor: true},
 	} {
 		got := withTroubleshootingHints(t.Context(), "text", clusterFile,
-			&converge.IncompleteError{Plan: &c.plan, Result: c.result})
+			&engine.IncompleteError{Plan: &c.plan, Result: c.result})
 		if got == nil || strings.Contains(got.Error(), "doctor") != c.doctor {
 			t.Errorf("%s: got %v; want doctor hint: %t", name, got, c.doctor)
 		}
@@ -111,12 +112,12 @@ func TestWayBack(t *testing.T) {
 	failed := run.Result{Failed: []run.Failure{{Step: plan.StepID{Host: "cp1", Name: "control plane"},
 		Err: errors.New("no")}}}
 	for _, c := range []struct {
-		of   converge.IncompleteError
+		of   engine.IncompleteError
 		says bool
 	}{
-		{converge.IncompleteError{Result: failed, WayBack: true}, true},
-		{converge.IncompleteError{Result: failed}, false},
-		{converge.IncompleteError{WayBack: true}, false},
+		{engine.IncompleteError{Result: failed, WayBack: true}, true},
+		{engine.IncompleteError{Result: failed}, false},
+		{engine.IncompleteError{WayBack: true}, false},
 	} {
 		c.of.Plan = &plan.Plan{}
 		got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &c.of)
@@ -125,7 +126,7 @@ func TestWayBack(t *testing.T) {
 		}
 	}
 	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml",
-		&converge.PodNetworkError{Why: "no", WayBack: true})
+		&status.PodNetworkError{Why: "no", WayBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
 		t.Errorf("no rollback hint for a broken Pod network: %v", got)
 	}
@@ -189,16 +190,16 @@ func TestAgree(t *testing.T) {
 	}{
 		{name: "nothing to do", p: nothing},
 		{name: "yes", p: usual, typed: "y", asked: yesNo},
-		{name: "no", p: usual, typed: "prod", asked: yesNo, want: converge.ErrDeclined},
+		{name: "no", p: usual, typed: "prod", asked: yesNo, want: engine.ErrDeclined},
 		{name: "confirmed by flags", p: usual, consent: nameConfirmation{yes: true, name: "prod"}},
 		{name: "saved", p: usual, saved: true},
 		{name: "overridden: name typed", p: forced, typed: "prod", asked: named},
-		{name: "overridden: yes is not enough", p: forced, typed: "yes", asked: named, want: converge.ErrDeclined},
-		{name: "overridden: empty answer", p: forced, asked: named, want: converge.ErrDeclined},
+		{name: "overridden: yes is not enough", p: forced, typed: "yes", asked: named, want: engine.ErrDeclined},
+		{name: "overridden: empty answer", p: forced, asked: named, want: engine.ErrDeclined},
 		{name: "overridden: confirmed by flags", p: forced, consent: nameConfirmation{yes: true, name: "prod"}},
 		{name: "overridden: saved", p: forced, saved: true, typed: "prod", asked: named},
 		{name: "overridden: saved, and yes is not enough", p: forced, saved: true, typed: "y", asked: named,
-			want: converge.ErrDeclined},
+			want: engine.ErrDeclined},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cmd, out := &cobra.Command{}, bytes.Buffer{}

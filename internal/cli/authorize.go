@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -108,7 +108,7 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	group.SetLimit(authorizeConcurrency)
 	for i, h := range hosts {
 		group.Go(func() error {
-			key, err := dialer.Authorize(c.Context(), converge.SSHTarget(h), passwords)
+			key, err := dialer.Authorize(c.Context(), fleet.SSHTarget(h), passwords)
 			if list[i] = (authorization{Host: h.Name, Installed: key}); err != nil {
 				list[i].Error = err.Error()
 			}

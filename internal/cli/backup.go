@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -69,7 +69,7 @@ func newBackupNow(components Components) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
 			start := time.Now()
-			i, uncopied, err := converge.TakeBackup(c.Context(), w.Session)
+			i, uncopied, err := operation.TakeBackup(c.Context(), w.Session)
 			if err != nil {
 				return err
 			}
@@ -97,10 +97,10 @@ func newBackupList(components Components) *cobra.Command {
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
-			all, unreachable := converge.ListBackups(c.Context(), w.Session)
+			all, unreachable := operation.ListBackups(c.Context(), w.Session)
 			w.Close()
 			if all == nil {
-				all = []converge.KeptBackup{}
+				all = []operation.KeptBackup{}
 			}
 			for _, why := range unreachable {
 				fmt.Fprintln(c.ErrOrStderr(), "Could not list:", ui.Printable(why))
@@ -113,7 +113,7 @@ func newBackupList(components Components) *cobra.Command {
 }
 
 // showBackups prints a table of backups.
-func showBackups(out io.Writer, all []converge.KeptBackup, now time.Time) error {
+func showBackups(out io.Writer, all []operation.KeptBackup, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "There are no backups yet; \"kubewright backup now\" takes one.")
 		return err
@@ -156,7 +156,7 @@ func newBackupShow(components Components) *cobra.Command {
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
-			k, err := converge.FindBackup(c.Context(), w.Session, orNewest(args))
+			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
@@ -169,12 +169,12 @@ func newBackupShow(components Components) *cobra.Command {
 
 func orNewest(args []string) string {
 	if len(args) == 0 {
-		return converge.Newest
+		return operation.Newest
 	}
 	return args[0]
 }
 
-func showBackup(out io.Writer, k converge.KeptBackup) error {
+func showBackup(out io.Writer, k operation.KeptBackup) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }
 	line("Backup", "%s", k.Name)
@@ -238,7 +238,7 @@ that it is intact.`,
 			if len(args) > 0 {
 				name = args[0]
 			}
-			if err := converge.TestBackup(c.Context(), w.Session, name); err != nil {
+			if err := operation.TestBackup(c.Context(), w.Session, name); err != nil {
 				return err
 			}
 			w.Close()

@@ -13,8 +13,8 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func newBackupGet(components Components) *cobra.Command {
@@ -27,7 +27,7 @@ func newBackupGet(components Components) *cobra.Command {
 	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
-			k, err := converge.FindBackup(c.Context(), w.Session, orNewest(args))
+			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
@@ -49,14 +49,14 @@ func newBackupGet(components Components) *cobra.Command {
 }
 
 // fetch downloads a backup to path. The file appears only when it is complete.
-func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path string) error {
+func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path string) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Cleanup() }()
-	if err := converge.GetBackup(ctx, w.Session, k, func() (io.Writer, error) {
+	if err := operation.GetBackup(ctx, w.Session, k, func() (io.Writer, error) {
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
 	}); err != nil {
@@ -67,7 +67,7 @@ func fetch(ctx context.Context, w *clusterSession, k converge.KeptBackup, path s
 
 // withDownloadedBackup downloads a backup into a temporary file, calls the callback with its path, and then deletes the
 // file.
-func withDownloadedBackup(ctx context.Context, w *clusterSession, k converge.KeptBackup,
+func withDownloadedBackup(ctx context.Context, w *clusterSession, k operation.KeptBackup,
 	use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
@@ -89,7 +89,7 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 	if err != nil {
 		return i, nil, err
 	}
-	k, err := converge.FindBackupWithKeys(ctx, w.Session, name, keys)
+	k, err := operation.FindBackupWithKeys(ctx, w.Session, name, keys)
 	if err != nil {
 		return i, nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -90,7 +90,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 		return usageError{fmt.Errorf("%s: %w", path, err)}
 	}
 	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
-		signer, err := converge.BackupSigner(c.Context(), w.Session)
+		signer, err := operation.BackupSigner(c.Context(), w.Session)
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func newBackupOpen(components Components) *cobra.Command {
@@ -49,7 +49,7 @@ To restore a single object, use "kubewright backup recover".`,
 			command = []string{shell}
 		}
 		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
-			return converge.OpenBackup(c.Context(), w.Session, orNewest(args), func(name string, kubeconfig []byte) error {
+			return operation.OpenBackup(c.Context(), w.Session, orNewest(args), func(name string, kubeconfig []byte) error {
 				w.view.Pause()
 				defer w.view.Resume()
 				return runInBackup(c, name, kubeconfig, command)

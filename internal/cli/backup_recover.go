@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -27,14 +27,14 @@ requests its original volume; whether that volume still exists depends on your s
 	}
 	f, file := backupFlags(c, components)
 	namespace := c.Flags().StringP("namespace", "n", "", "namespace of the object")
-	from := c.Flags().String("from", converge.Newest, "name of the backup")
+	from := c.Flags().String("from", operation.Newest, "name of the backup")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		kind, name, ok := strings.Cut(args[0], "/")
 		if !ok || kind == "" || name == "" {
 			return usageError{errors.New("expected KIND/NAME, such as deployment/web")}
 		}
 		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
-			made, err := converge.RecoverObject(c.Context(), w.Session, *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
+			made, err := operation.RecoverObject(c.Context(), w.Session, *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
 				Namespace: *namespace})
 			if len(made) == 0 && err != nil {
 				return err

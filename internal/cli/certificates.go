@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -47,7 +47,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 				return err
 			}
 			defer w.Close()
-			list, err := converge.Certificates(c.Context(), w.Session, f.onlyHost)
+			list, err := status.Certificates(c.Context(), w.Session, f.onlyHost)
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 	return c
 }
 
-func keyTable(list converge.CertificateList) string {
+func keyTable(list status.CertificateList) string {
 	if list.NoKeys != "" {
 		return paragraph("Cannot read the key status: " + list.NoKeys)
 	}
@@ -90,12 +90,12 @@ func keyTable(list converge.CertificateList) string {
 // certificateRow is a table row for certificates with the same issuer and purpose. It embeds the certificate that
 // expires first.
 type certificateRow struct {
-	converge.ListedCertificate
+	status.ListedCertificate
 	hosts map[string]bool
 }
 
 // certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first.
-func certificateRows(all []converge.ListedCertificate) []certificateRow {
+func certificateRows(all []status.ListedCertificate) []certificateRow {
 	rows := map[[5]string]certificateRow{}
 	for _, c := range all {
 		if c.Problem != "" {
@@ -131,7 +131,7 @@ func certificateName(file string) string {
 	return strings.TrimSuffix(path.Base(file), "-current.pem")
 }
 
-func certificateTable(list converge.CertificateList) string {
+func certificateTable(list status.CertificateList) string {
 	const row = "%-32s  %5v  %-10s  %-11s  %s\n"
 	var b strings.Builder
 	last := ""
@@ -163,12 +163,12 @@ func keyHint(id string) string {
 }
 
 // certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
-func certificateProblems(list converge.CertificateList) string {
+func certificateProblems(list status.CertificateList) string {
 	on := map[string][]string{}
 	for _, c := range list.Certificates {
 		var problem string
 		switch {
-		case c.State != converge.Healthy:
+		case c.State != status.Healthy:
 			problem = "Error: " + c.Path + ": " + cmp.Or(c.Problem, "expired")
 		case c.Near:
 			problem = "Warning: " + c.Path + ": expires soon"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 func newCertificatesDistrust(components Components) *cobra.Command {
@@ -22,6 +22,6 @@ created.`,
 	})
 }
 
-func distrustedKey(_ v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+func distrustedKey(_ v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
 	return v1alpha1.Authority{Generation: has.Generation, Distrust: has.Generation - 1}, nil, checkRotated(has)
 }

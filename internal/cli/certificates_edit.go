@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // keyEdit implements the commands that edit key settings in the cluster file, based on the keys' current state in the
@@ -20,7 +20,7 @@ type keyEdit struct {
 	offered []rotation.Name
 	// want computes the minimum rotation settings (generation, distrust, forget) that the cluster file must have for a
 	// key, and notes for the user.
-	want func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error)
+	want func(file v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error)
 	all  bool
 }
 
@@ -43,7 +43,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			if err != nil {
 				return nil, err
 			}
-			keys, err := converge.KnownKeys(w.Session)
+			keys, err := status.KnownKeys(w.Session)
 			w.Close()
 			if err != nil {
 				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)
@@ -95,21 +95,21 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 
 // change returns the cluster file with updated rotation settings for the selected keys, and notes for the user. It
 // never decreases a setting.
-func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeyStatus) ([]byte, []string, error) {
+func (k *keyEdit) change(in input, names []rotation.Name, keys []status.KeyStatus) ([]byte, []string, error) {
 	spec, err := v1alpha1.Parse(in.name, in.content)
 	if err != nil {
 		return nil, nil, err
 	}
 	var notes []string
 	for _, name := range k.offered {
-		has := converge.KeyStatus{Name: name}
-		if i := slices.IndexFunc(keys, func(k converge.KeyStatus) bool { return k.Name == name }); i >= 0 {
+		has := status.KeyStatus{Name: name}
+		if i := slices.IndexFunc(keys, func(k status.KeyStatus) bool { return k.Name == name }); i >= 0 {
 			has = keys[i]
 		}
 		if !slices.Contains(names, name) && (!k.all || has.Generation == 0) {
 			continue
 		}
-		if why := converge.WithoutKey(spec, name); why != "" {
+		if why := status.WithoutKey(spec, name); why != "" {
 			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
 		}
 		was := keyInFile(spec, name)
@@ -149,7 +149,7 @@ func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
 }
 
 // checkRotated returns an error if the key has never been rotated.
-func checkRotated(has converge.KeyStatus) error {
+func checkRotated(has status.KeyStatus) error {
 	if has.Generation > 1 {
 		return nil
 	}

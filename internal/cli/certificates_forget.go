@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 func newCertificatesForget(components Components) *cobra.Command {
@@ -19,6 +19,6 @@ servers stop sending the cross-certificate, so clients that trust only an old CA
 	})
 }
 
-func forgottenKey(_ v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+func forgottenKey(_ v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
 	return v1alpha1.Authority{Generation: has.Generation, Forget: has.Generation - 1}, nil, checkRotated(has)
 }

@@ -7,13 +7,13 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 func newCertificatesRotate(components Components) *cobra.Command {
 	var distrust bool
 	k := &keyEdit{offered: rotation.Names()}
-	k.want = func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+	k.want = func(file v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
 		want, notes := rotatedKey(file, has, distrust)
 		return want, notes, nil
 	}
@@ -37,7 +37,7 @@ to stop using the old key. If the old key was stolen, add --distrust-old.`,
 // rotatedKey returns the cluster file settings that rotate a key, and notes for the user. It increments the key's
 // generation number as found in the cluster, not in the file, so a stale file or a repeated command gives the same
 // result.
-func rotatedKey(file v1alpha1.Authority, has converge.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
+func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
 	want := v1alpha1.Authority{Generation: max(file.Generation, has.Generation+1)}
 	if distrust && has.Name != rotation.Encryption {
 		want.Distrust = want.Generation - 1

@@ -8,12 +8,12 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-func someKeys() []converge.KeyStatus {
-	return []converge.KeyStatus{
+func someKeys() []status.KeyStatus {
+	return []status.KeyStatus{
 		{Name: rotation.Kubernetes, Generation: 3, Stage: rotation.Issued},
 		{Name: rotation.Etcd, Generation: 1, Stage: rotation.Done},
 		{Name: rotation.FrontProxy, Generation: 2, Stage: rotation.Done, Bridged: true},
@@ -24,16 +24,16 @@ func someKeys() []converge.KeyStatus {
 }
 
 func TestCertificatesOfManyHosts(t *testing.T) {
-	list := converge.CertificateList{Keys: someKeys(), Unknown: map[string]string{}}
+	list := status.CertificateList{Keys: someKeys(), Unknown: map[string]string{}}
 	for i := range 5000 {
 		host := fmt.Sprintf("w%04d", i)
 		if i >= 4900 {
 			list.Unknown[host] = "the host is unreachable: no route to " + host
 			continue
 		}
-		add := func(file, signer, user, renewer string, days int) *converge.ListedCertificate {
-			c := converge.ListedCertificate{UsedBy: user, RenewedBy: renewer}
-			c.Host, c.State = host, converge.Healthy
+		add := func(file, signer, user, renewer string, days int) *status.ListedCertificate {
+			c := status.ListedCertificate{UsedBy: user, RenewedBy: renewer}
+			c.Host, c.State = host, status.Healthy
 			c.CertificateFound = credential.CertificateFound{Path: file, Issuer: "kubernetes", IssuerKeyID: signer,
 				KeyID: signer, CA: renewer == "rotation", Until: time.Date(2027, 1, days, 0, 0, 0, 0, time.UTC)}
 			list.Certificates = append(list.Certificates, c)
@@ -46,7 +46,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 			100-i%100).Near = i%100 > 70
 		if i < 2 {
 			c := add("/etc/kubernetes/controller-manager.conf", signers[1], "controllers", "timer", -9)
-			c.State, c.Problem = converge.Unhealthy, []string{"", "it holds no certificate"}[i]
+			c.State, c.Problem = status.Unhealthy, []string{"", "it holds no certificate"}[i]
 		}
 	}
 	text := keyTable(list) + certificateTable(list) + certificateProblems(list)
@@ -63,7 +63,7 @@ func TestKeyEdits(t *testing.T) {
 		"hosts: [{name: m1, address: 10.0.0.11, roles: [control-plane]}]\n"
 	rotate := func(distrust, all bool) keyEdit {
 		return keyEdit{all: all,
-			want: func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+			want: func(file v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
 				want, notes := rotatedKey(file, has, distrust)
 				return want, notes, nil
 			}}

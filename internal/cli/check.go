@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
 func newCheck(components Components) *cobra.Command {
@@ -51,7 +51,7 @@ value, message, remedy). An outcome is pass, warn, fail or unknown.`,
 				return err
 			}
 			defer w.Close()
-			s, err := converge.RunChecks(c.Context(), w.Session, w.apply, w.noBundle)
+			s, err := doctor.RunChecks(c.Context(), w.Session, w.apply, w.noBundle)
 			if err != nil {
 				return err
 			}
@@ -74,8 +74,8 @@ func titleOf(name string) string { return cmp.Or(titles[name], name) }
 
 // showChecks prints one row for each check, followed by the details of checks that did not pass. Failures come last,
 // where users look first.
-func showChecks(out io.Writer, s converge.Checks) error {
-	byName := map[string][]converge.Check{}
+func showChecks(out io.Writer, s doctor.Checks) error {
+	byName := map[string][]doctor.Check{}
 	var names []string
 	for _, c := range s.Checks {
 		if byName[c.Name] == nil {
@@ -87,8 +87,8 @@ func showChecks(out io.Writer, s converge.Checks) error {
 	fmt.Fprintln(t, "CHECK\tOUTCOME\tHOSTS\tFOUND")
 	for _, name := range names {
 		list := byName[name]
-		n := map[converge.Outcome]int{}
-		var values []converge.Check
+		n := map[doctor.Outcome]int{}
+		var values []doctor.Check
 		for _, c := range list {
 			n[c.Outcome]++
 		}
@@ -105,9 +105,9 @@ func showChecks(out io.Writer, s converge.Checks) error {
 	}
 	bad := 0
 	for _, group := range []struct {
-		outcome converge.Outcome
+		outcome doctor.Outcome
 		title   string
-	}{{converge.Warn, "Warnings:"}, {converge.NotChecked, "Unknown:"}, {converge.Fail, "Failed:"}} {
+	}{{doctor.Warn, "Warnings:"}, {doctor.NotChecked, "Unknown:"}, {doctor.Fail, "Failed:"}} {
 		list := groupChecks(s.Checks, group.outcome)
 		if len(list) == 0 {
 			continue
@@ -131,16 +131,16 @@ func showChecks(out io.Writer, s converge.Checks) error {
 }
 
 // worstOutcome returns the worst outcome that has a nonzero count.
-func worstOutcome(n map[converge.Outcome]int) converge.Outcome {
-	for _, o := range []converge.Outcome{converge.Fail, converge.NotChecked, converge.Warn} {
+func worstOutcome(n map[doctor.Outcome]int) doctor.Outcome {
+	for _, o := range []doctor.Outcome{doctor.Fail, doctor.NotChecked, doctor.Warn} {
 		if n[o] > 0 {
 			return o
 		}
 	}
-	return converge.Pass
+	return doctor.Pass
 }
 
-func hostsColumn(list []converge.Check) string {
+func hostsColumn(list []doctor.Check) string {
 	hosts := map[string]bool{}
 	for _, c := range list {
 		if c.Host != "" {
@@ -160,22 +160,22 @@ func hostsColumn(list []converge.Check) string {
 
 // measuredValue formats the value that the checks measured. If the hosts differ, it returns the worst value and its
 // host.
-func measuredValue(list []converge.Check) string {
+func measuredValue(list []doctor.Check) string {
 	if len(list) == 0 {
 		return "-"
 	}
-	if !slices.ContainsFunc(list, func(c converge.Check) bool { return c.Value != list[0].Value }) {
+	if !slices.ContainsFunc(list, func(c doctor.Check) bool { return c.Value != list[0].Value }) {
 		return list[0].Value
 	}
-	worst := converge.Worst(list)
+	worst := doctor.Worst(list)
 	return fmt.Sprintf("%s (worst: %s)", worst.Value, worst.Host)
 }
 
 // groupChecks converts the checks with the given outcome to findings for display. Checks with the same message become
 // one finding for all their hosts. If checks differ only in a measured value, the worst value is reported.
-func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
+func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 	type kind struct{ name, message, fix string }
-	byKind := map[kind][]converge.Check{}
+	byKind := map[kind][]doctor.Check{}
 	var order []kind
 	for _, c := range all {
 		if c.Outcome != o {
@@ -198,13 +198,13 @@ func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
 			continue
 		}
 		// Report the host with the worst measured value in full, and list the other hosts by name only.
-		worst := converge.Worst(checks)
+		worst := doctor.Worst(checks)
 		for _, c := range checks {
 			if c.Host == worst.Host {
 				list = append(list, c.Finding)
 			}
 		}
-		if others := slices.DeleteFunc(slices.Clone(checks), func(c converge.Check) bool {
+		if others := slices.DeleteFunc(slices.Clone(checks), func(c doctor.Check) bool {
 			return c.Host == worst.Host
 		}); len(others) > 0 {
 			list[len(list)-1].Message += ". Also affected, less severely: " + checkedHostNames(others)
@@ -214,7 +214,7 @@ func groupChecks(all []converge.Check, o converge.Outcome) []plan.Finding {
 }
 
 // checkedHostNames returns a comma-separated list of the checks' hosts, truncated if it is long.
-func checkedHostNames(checks []converge.Check) string {
+func checkedHostNames(checks []doctor.Check) string {
 	var names []string
 	for _, c := range checks {
 		if c.Host != "" && !slices.Contains(names, c.Host) {

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
 // TestShowChecks renders the JSON golden files of package converge as text.
 func TestShowChecks(t *testing.T) {
 	for _, name := range []string{"well", "warnings", "failures", "no-bundle"} {
 		t.Run(name, func(t *testing.T) {
-			var s converge.Checks
+			var s doctor.Checks
 			readConvergeGolden(t, "check-"+name+".json", &s)
 			var b strings.Builder
 			if err := showChecks(&b, s); err != nil {
@@ -29,7 +29,7 @@ func TestShowChecks(t *testing.T) {
 func TestShowDiagnosis(t *testing.T) {
 	for _, name := range []string{"well", "one-cause", "many", "not-known", "no-cluster"} {
 		t.Run(name, func(t *testing.T) {
-			var d converge.Diagnosis
+			var d doctor.Diagnosis
 			readConvergeGolden(t, "diagnosis-"+name+".json", &d)
 			var b strings.Builder
 			if err := showDiagnosis(&b, d); err != nil {
@@ -42,33 +42,33 @@ func TestShowDiagnosis(t *testing.T) {
 
 // If hosts differ only in a measured value, all findings of the worst host are reported.
 func TestWorstIsTold(t *testing.T) {
-	room := func(host, message string, worse float64) converge.Check {
+	room := func(host, message string, worse float64) doctor.Check {
 		of := plan.Finding{Host: host, Message: message}
-		return converge.Check{Name: "room", Finding: of, Outcome: converge.Fail, Worse: worse}
+		return doctor.Check{Name: "room", Finding: of, Outcome: doctor.Fail, Worse: worse}
 	}
-	rooms := []converge.Check{
+	rooms := []doctor.Check{
 		room("a", "little is free in /var", 0.91), room("b", "nothing is free in /", 1),
 		room("b", "little is free in /var/log", 0.95),
 	}
-	got := groupChecks(rooms, converge.Fail)
+	got := groupChecks(rooms, doctor.Fail)
 	if len(got) != 2 || got[0].Host != "b" || got[0].Message != "nothing is free in /" ||
 		got[1].Message != "little is free in /var/log. Also affected, less severely: a" {
 		t.Errorf("%+v", got)
 	}
-	if got := groupChecks(rooms[1:], converge.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
+	if got := groupChecks(rooms[1:], doctor.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
 		t.Errorf("with one host: %+v", got)
 	}
 }
 
 // A finding that affects many hosts names only the first few.
 func TestAlike(t *testing.T) {
-	var all []converge.Check
+	var all []doctor.Check
 	for _, h := range []string{"a", "b", "c", "d", "e", "f", "g"} {
 		odd := plan.Finding{Host: h, Message: "odd"}
-		all = append(all, converge.Check{Name: "x", Outcome: converge.Warn, Finding: odd},
-			converge.Check{Name: "x", Outcome: converge.Pass, Finding: plan.Finding{Host: h}})
+		all = append(all, doctor.Check{Name: "x", Outcome: doctor.Warn, Finding: odd},
+			doctor.Check{Name: "x", Outcome: doctor.Pass, Finding: plan.Finding{Host: h}})
 	}
-	got := groupChecks(all, converge.Warn)
+	got := groupChecks(all, doctor.Warn)
 	if len(got) != 1 || got[0].Host != "a, b, c, d, e, 2 more" || got[0].Message != "odd" {
 		t.Errorf("%+v", got)
 	}

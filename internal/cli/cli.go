@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/own"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
@@ -43,10 +43,10 @@ type usageError struct{ error }
 func (e usageError) Unwrap() error { return e.error }
 
 // Components returns the components of a cluster that is installed from the given bundle.
-type Components func(b *bundle.Bundle) converge.Components
+type Components func(b *bundle.Bundle) all.Components
 
 // Main runs the command line and returns the exit code. The first interrupt stops the command gracefully, and a second
-// one stops it immediately. The components argument is converge.Standard, except in tests.
+// one stops it immediately. The components argument is all.Standard, except in tests.
 func Main(args []string, components Components) int {
 	// Bundles from "bundle pull" install this binary under the names of Kubewright's helper programs.
 	if main := own.Main(os.Args[0]); main != nil {

@@ -23,10 +23,12 @@ import (
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -96,10 +98,10 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 
 // clusterSession holds a command's connections to the hosts of a cluster, together with its bundle and its output.
 type clusterSession struct {
-	*converge.Session
+	*engine.Session
 	cluster *cluster.Cluster
 	// apply is the operation that makes the cluster match the file.
-	apply  converge.ApplyOperation
+	apply  operation.Apply
 	bundle *bundle.Bundle // bundle is nil if the command needs no bundle.
 	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
 	noBundle string
@@ -200,7 +202,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	} else if f.onlyControlPlanes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
-	o := converge.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force}
+	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force}
 	w.apply.File = in.content
 	if f.store != "" {
 		err := f.openBundle(ctx, w, in, &o)
@@ -210,7 +212,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			w.noBundle = err.Error()
 		}
 	}
-	if w.runID, err = converge.NewRunID(time.Now()); err != nil {
+	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
 		return nil, err
 	}
 	if f.changes && f.output == "json" {
@@ -259,12 +261,12 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if name, err := os.Hostname(); err == nil {
 		from = name
 	}
-	o.Connect, o.Events = converge.OverSSH(dialer, binary, asking.sudo(f.sudoCommand)), w.events
-	if connect, ok := ctx.Value(connectKey{}).(converge.Connect); ok {
+	o.Connect, o.Events = fleet.OverSSH(dialer, binary, asking.sudo(f.sudoCommand)), w.events
+	if connect, ok := ctx.Value(connectKey{}).(fleet.Connect); ok {
 		o.Connect = connect
 	}
 	o.Holder = agent.Holder{Run: w.runID, Who: me, From: from, Since: time.Now(), Doing: doing + " " + w.cluster.Name}
-	w.Session, err = converge.Open(ctx, o)
+	w.Session, err = engine.Open(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -315,7 +317,7 @@ func (w *clusterSession) limitTo(hosts []v1alpha1.Host) {
 }
 
 // openBundle finds the bundle and adds it to the session and its options.
-func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in input, o *converge.Options) error {
+func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in input, o *engine.Options) error {
 	store, err := bundle.Open(f.store)
 	if err != nil {
 		return err
@@ -358,7 +360,7 @@ func (w *clusterSession) event(v event.Event) {
 // end emits the events that record the outcome of the run.
 func (w *clusterSession) end(err error) {
 	switch {
-	case errors.Is(err, converge.ErrDeclined):
+	case errors.Is(err, engine.ErrDeclined):
 		w.event(event.Event{Kind: event.RunDeclined})
 	case errors.Is(err, context.Canceled): // The user interrupted the command before the run started.
 		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})

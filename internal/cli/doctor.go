@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
 func newDoctor(components Components) *cobra.Command {
@@ -50,7 +50,7 @@ of "kubewright status" and "kubewright check".`,
 				return err
 			}
 			defer w.Close()
-			d, err := converge.Diagnose(c.Context(), w.Session, w.apply, w.noBundle)
+			d, err := doctor.Diagnose(c.Context(), w.Session, w.apply, w.noBundle)
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ const (
 )
 
 // showDiagnosis prints the likely causes, followed by unexplained problems and checks that could not be run.
-func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
+func showDiagnosis(out io.Writer, d doctor.Diagnosis) error {
 	var text strings.Builder
 	line := func(indent int, format string, args ...any) {
 		s := fmt.Sprintf(format, args...)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -65,7 +65,7 @@ command again.`,
 				of = facts.EventsEtcd
 			}
 			var unreachable []string
-			err = converge.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from, func(r converge.EtcdRecovery) error {
+			err = operation.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from, func(r operation.EtcdRecovery) error {
 				unreachable = r.Unreachable
 				w.view.Pause()
 				defer w.view.Resume()
@@ -114,7 +114,7 @@ func afterRecovery(events bool) string {
 }
 
 // showRecovery prints what the recovery will do and what will be lost.
-func showRecovery(out io.Writer, r converge.EtcdRecovery) error {
+func showRecovery(out io.Writer, r operation.EtcdRecovery) error {
 	var b strings.Builder
 	if r.Again {
 		fmt.Fprintf(&b,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // minJoinTTL is the minimum lifetime of a bootstrap token. A shorter lifetime would leave a node too little time to
@@ -49,7 +49,7 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				return err
 			}
 			defer w.Close()
-			j, err := converge.Join(c.Context(), w.Session, ttl)
+			j, err := operation.Join(c.Context(), w.Session, ttl)
 			if err != nil {
 				return fmt.Errorf("cannot create a bootstrap token: %w", err)
 			}

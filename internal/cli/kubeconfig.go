@@ -22,7 +22,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -185,7 +185,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 	if err != nil {
 		return nil, nil, err
 	}
-	issued, err := converge.Issue(c.Context(), w.Session, request, k.ttl)
+	issued, err := operation.Issue(c.Context(), w.Session, request, k.ttl)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/logs"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -24,7 +24,7 @@ const followInterval = time.Second
 func newLogs(components Components) *cobra.Command {
 	f := &clusterFlags{components: components}
 	var file string
-	of := converge.LogRequest{}
+	of := logs.Request{}
 	var follow bool
 	c := &cobra.Command{
 		Use:   "logs HOST COMPONENT",
@@ -77,13 +77,13 @@ If several containers have the same name, the newest one is shown.`,
 
 // showLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one object
 // on its own line. With --follow, it keeps retrying while the component or its host restarts.
-func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of converge.LogRequest,
+func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of logs.Request,
 	follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines
 	lines := json.NewEncoder(c.OutOrStdout())
 	source := ""
 	for {
-		found, err := converge.ReadLog(ctx, w.Session, of)
+		found, err := logs.Read(ctx, w.Session, of)
 		switch {
 		case ctx.Err() != nil && follow:
 			return nil // an interrupt is the normal way to end --follow

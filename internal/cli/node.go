@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func newNode(components Components) *cobra.Command {
@@ -37,7 +37,7 @@ kubeconfig.
 // unknownNode converts an UnknownNodeError to a usage error that lists the existing nodes. It returns other errors
 // unchanged.
 func unknownNode(err error) error {
-	unknown, ok := errors.AsType[*converge.UnknownNodeError](err)
+	unknown, ok := errors.AsType[*operation.UnknownNodeError](err)
 	switch {
 	case !ok:
 		return err

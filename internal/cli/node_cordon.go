@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
@@ -37,7 +37,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		}
 		defer w.Close()
 		already := ""
-		err = unknownNode(converge.Cordon(args[0], cordoned).Run(c.Context(), w.Session, func(p *plan.Plan) error {
+		err = unknownNode(operation.Cordon(args[0], cordoned).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 			if p.Empty() {
 				already = " already"
 			}

@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -55,7 +56,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			}
 			defer w.Close()
 			nothing := false
-			err = converge.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
+			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 				if nothing = p.Empty(); nothing || f.output == "json" {
 					return nil
 				}
@@ -64,7 +65,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				if err := showDrain(c.OutOrStdout(), name, p); err != nil || yes {
 					return err
 				}
-				return ask(c, fmt.Sprintf("Drain %s?", name), converge.ErrDeclined)
+				return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
 			})
 			err = unknownNode(err)
 			w.end(err)

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -48,14 +49,14 @@ func TestShowDrain(t *testing.T) {
 }
 
 func TestUnknownNode(t *testing.T) {
-	many := &converge.UnknownNodeError{Name: "m9"}
+	many := &operation.UnknownNodeError{Name: "m9"}
 	for i := range 30 {
 		many.Known = append(many.Known, fmt.Sprintf("w%02d", i))
 	}
 	for want, err := range map[string]error{
-		"the cluster has no node m9; existing nodes: m1, m2": &converge.UnknownNodeError{Name: "m9",
+		"the cluster has no node m9; existing nodes: m1, m2": &operation.UnknownNodeError{Name: "m9",
 			Known: []string{"m1", "m2"}},
-		"the cluster has no node m9; the cluster has no nodes yet": &converge.UnknownNodeError{Name: "m9"},
+		"the cluster has no node m9; the cluster has no nodes yet": &operation.UnknownNodeError{Name: "m9"},
 		"w18, w19, 10 more": many,
 	} {
 		if got := unknownNode(fmt.Errorf("m1: %w", err)); exitCode(got) != exitUsage ||
@@ -63,7 +64,7 @@ func TestUnknownNode(t *testing.T) {
 			t.Errorf("%v, exit code %d", got, exitCode(got))
 		}
 	}
-	if err := unknownNode(converge.ErrDeclined); err != converge.ErrDeclined || unknownNode(nil) != nil {
+	if err := unknownNode(engine.ErrDeclined); err != engine.ErrDeclined || unknownNode(nil) != nil {
 		t.Errorf("an unrelated error was changed to %v", err)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -25,7 +26,7 @@ import (
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
 type memoryCluster struct {
 	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
-	connect  converge.Connect
+	connect  fleet.Connect
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {
@@ -81,8 +82,8 @@ func (*memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, e
 
 // run returns everything that a command prints, including its error.
 func (c *memoryCluster) run(line string) (output string, code int) {
-	root := newRoot(func(*bundle.Bundle) converge.Components {
-		return func(converge.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
+	root := newRoot(func(*bundle.Bundle) all.Components {
+		return func(all.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
 	})
 	var out strings.Builder
 	root.SetArgs(strings.Fields(line))

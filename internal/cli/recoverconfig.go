@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/draft"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func newRecoverConfig() *cobra.Command {
@@ -61,11 +61,11 @@ the result to a new file, pass --out.`,
 				return err
 			}
 			defer w.Close()
-			var r converge.StoredConfig
+			var r operation.StoredConfig
 			if healthy {
-				r, err = converge.LastHealthy(c.Context(), w.Session)
+				r, err = operation.LastHealthy(c.Context(), w.Session)
 			} else {
-				r, err = converge.ReadStoredConfig(c.Context(), w.Session, host, false)
+				r, err = operation.ReadStoredConfig(c.Context(), w.Session, host, false)
 			}
 			if err != nil {
 				return err
@@ -118,7 +118,7 @@ func singleHostFile(from, key string) (host, text string, err error) {
 }
 
 // writeRecovered writes the recovered cluster file, and prints warnings and the next step.
-func writeRecovered(c *cobra.Command, r converge.StoredConfig, out string, healthy bool) error {
+func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, healthy bool) error {
 	if out == "-" {
 		if _, err := c.OutOrStdout().Write(r.File); err != nil {
 			return err
@@ -149,13 +149,13 @@ func writeRecovered(c *cobra.Command, r converge.StoredConfig, out string, healt
 
 // warnAboutRecovered warns about hosts that differ from the recovered file, and about referenced files that are missing
 // locally.
-func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r converge.StoredConfig, dir string) error {
-	for _, d := range converge.Differences(spec, r.Inventory) {
+func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.StoredConfig, dir string) error {
+	for _, d := range operation.Differences(spec, r.Inventory) {
 		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
 			return err
 		}
 	}
-	for _, n := range converge.NamedFiles(spec) {
+	for _, n := range operation.NamedFiles(spec) {
 		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func TestWhoIsAskedForTheClusterFile(t *testing.T) {
@@ -78,7 +78,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	if err := os.WriteFile("here", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := converge.StoredConfig{File: []byte(file),
+	r := operation.StoredConfig{File: []byte(file),
 		Inventory: facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c1", Address: "10.0.0.7",
 			Roles: []string{"control-plane"}}}}}
 	for _, where := range []string{"prod.yaml", "-"} {

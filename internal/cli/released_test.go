@@ -16,11 +16,13 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/config/importer"
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -93,12 +95,12 @@ func fileFields(t *testing.T) []string {
 // jsonOutputs returns, for each command, a sample of the value that the command prints as JSON.
 func jsonOutputs() map[string]any {
 	return map[string]any{
-		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": converge.Status{}, "check": converge.Checks{},
-		"doctor":    converge.Diagnosis{},
+		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": status.Status{}, "check": doctor.Checks{},
+		"doctor":    doctor.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
-		"authorize": authorization{}, "backup list": converge.KeptBackup{}, "bundle prune": bundle.Unneeded{},
-		"certificates": converge.CertificateList{}, "explain": fieldDoc{}, "import": importer.Report{},
-		"join-command": converge.JoinInfo{}, "node add": editResult{}, "node list": kubeapi.NodeFound{},
+		"authorize": authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
+		"certificates": status.CertificateList{}, "explain": fieldDoc{}, "import": importer.Report{},
+		"join-command": operation.JoinInfo{}, "node add": editResult{}, "node list": kubeapi.NodeFound{},
 		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": programVersion{},
 	}
 }

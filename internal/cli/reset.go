@@ -9,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -58,7 +59,7 @@ resume.`,
 			defer w.Close()
 			names := args
 			if all {
-				names = converge.ResettableHosts(w.Session)
+				names = operation.ResettableHosts(w.Session)
 			}
 			err = reset(c, w, names, forget, !yes)
 			w.end(err)
@@ -87,7 +88,7 @@ resume.`,
 // reset uninstalls Kubernetes from the given hosts or, with --forget, only stops tracking them. It optionally asks for
 // confirmation first.
 func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm bool) error {
-	known := converge.ResettableHosts(w.Session)
+	known := operation.ResettableHosts(w.Session)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return usageError{fmt.Errorf(
@@ -104,14 +105,14 @@ func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm 
 	}
 	if confirm {
 		w.view.Pause()
-		err := ask(c, question, converge.ErrDeclined)
+		err := ask(c, question, engine.ErrDeclined)
 		w.view.Resume()
 		if err != nil {
 			return err
 		}
 	}
 	if forget {
-		return converge.Forget{Hosts: names}.Run(c.Context(), w.Session)
+		return operation.Forget{Hosts: names}.Run(c.Context(), w.Session)
 	}
-	return converge.Reset{Hosts: names}.Run(c.Context(), w.Session)
+	return operation.Reset{Hosts: names}.Run(c.Context(), w.Session)
 }

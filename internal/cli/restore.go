@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -64,7 +64,7 @@ restore, run the command again.`,
 				return err
 			}
 			defer w.Close()
-			err = restore(c, w, args[0], keys, f.force, func(r converge.RestorePreview) error {
+			err = restore(c, w, args[0], keys, f.force, func(r operation.RestorePreview) error {
 				w.view.Pause()
 				defer w.view.Resume()
 				if f.output == "text" {
@@ -118,18 +118,18 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
 func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, force bool,
-	ask func(converge.RestorePreview) error) error {
-	if begun := converge.InterruptedRestore(w.Session); name == converge.Newest && begun != "" {
+	ask func(operation.RestorePreview) error) error {
+	if begun := operation.InterruptedRestore(w.Session); name == operation.Newest && begun != "" {
 		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
 	from := func(path string) error {
-		r := converge.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Force: force}
+		r := operation.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Force: force}
 		return r.Run(c.Context(), w.Session, ask)
 	}
 	if isFile(name) {
 		return from(name)
 	}
-	k, err := converge.FindBackupWithKeys(c.Context(), w.Session, name, keys)
+	k, err := operation.FindBackupWithKeys(c.Context(), w.Session, name, keys)
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func hasVolumes(o backup.Objects) bool {
 }
 
 // showRestoration prints what the restore will do and what will be lost.
-func showRestoration(out io.Writer, r converge.RestorePreview, now time.Time) error {
+func showRestoration(out io.Writer, r operation.RestorePreview, now time.Time) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n", r.Backup.Cluster,
 		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 func newStatus(components Components) *cobra.Command {
@@ -73,7 +73,7 @@ more.`,
 			if watch {
 				return watchStatus(c, f.output, w, interval)
 			}
-			s, err := converge.CollectStatus(c.Context(), w.Session)
+			s, err := status.Collect(c.Context(), w.Session)
 			if err != nil {
 				return err
 			}
@@ -100,7 +100,7 @@ func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 }
 
 // showStatus prints a status as text. Problems come last, where users look first.
-func showStatus(out io.Writer, s converge.Status) error {
+func showStatus(out io.Writer, s status.Status) error {
 	for _, t := range statusTables(s) {
 		if err := t.write(out, t.rows); err != nil {
 			return err
@@ -122,7 +122,7 @@ func showStatus(out io.Writer, s converge.Status) error {
 }
 
 // statusSummary returns the summary lines of a status, one for each topic.
-func statusSummary(s converge.Status) []string {
+func statusSummary(s status.Status) []string {
 	list := []string{fmt.Sprintf("Etcd: %s.", s.Etcd.Text())}
 	if s.EtcdEvents != nil {
 		list = append(list, fmt.Sprintf("Etcd for events: %s.", s.EtcdEvents.Text()))
@@ -142,7 +142,7 @@ func statusSummary(s converge.Status) []string {
 }
 
 // showFindings prints problems and warnings with their fixes, or reports that the cluster is healthy.
-func showFindings(out io.Writer, s converge.Status) error {
+func showFindings(out io.Writer, s status.Status) error {
 	if len(s.Findings) == 0 {
 		_, err := fmt.Fprintf(out, "\n%s is healthy.\n", s.Cluster)
 		return err
@@ -171,7 +171,7 @@ func showFinding(out io.Writer, cluster string, f plan.Finding) error {
 	return err
 }
 
-func endpointText(e converge.EndpointStatus) string {
+func endpointText(e status.EndpointStatus) string {
 	text := fmt.Sprintf("%s, %s", e.Address, e.Kind)
 	if e.Public != "" {
 		text += " at " + e.Public
@@ -180,7 +180,7 @@ func endpointText(e converge.EndpointStatus) string {
 		text += ", held by " + strings.Join(e.Holders, " and ")
 	}
 	for _, part := range []struct {
-		list      []converge.BalancerStatus
+		list      []status.BalancerStatus
 		how, what string
 	}{{e.Paths, "is reachable at that address from", "host"}, {e.Balancers, "is reachable through", "load balancer"}} {
 		if len(part.list) == 0 {
@@ -189,9 +189,9 @@ func endpointText(e converge.EndpointStatus) string {
 		healthy, unknown := 0, 0
 		for _, b := range part.list {
 			switch b.State {
-			case converge.Healthy:
+			case status.Healthy:
 				healthy++
-			case converge.Unknown:
+			case status.Unknown:
 				unknown++
 			}
 		}
@@ -204,23 +204,23 @@ func endpointText(e converge.EndpointStatus) string {
 }
 
 // certificatesText returns the number of certificates and the earliest expiry date among the readable ones.
-func certificatesText(list []converge.CertificateStatus) string {
+func certificatesText(list []status.CertificateStatus) string {
 	if len(list) == 0 {
 		return "none found"
 	}
-	readable := slices.DeleteFunc(slices.Clone(list), func(c converge.CertificateStatus) bool {
+	readable := slices.DeleteFunc(slices.Clone(list), func(c status.CertificateStatus) bool {
 		return c.Problem != ""
 	})
 	if len(readable) == 0 {
 		return fmt.Sprintf("none of %d can be read", len(list))
 	}
-	first := slices.MinFunc(readable, func(a, b converge.CertificateStatus) int { return a.Until.Compare(b.Until) })
+	first := slices.MinFunc(readable, func(a, b status.CertificateStatus) int { return a.Until.Compare(b.Until) })
 	return fmt.Sprintf("%d; the first expires on %s (%s on %s)",
 		len(list), first.Until.Format(time.DateOnly), first.Path, first.Host)
 }
 
 // versionsText lists the Kubernetes versions in use. If there are several, it adds which components run each version.
-func versionsText(list []converge.VersionStatus) string {
+func versionsText(list []status.VersionStatus) string {
 	switch len(list) {
 	case 0:
 		return "unknown"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // statusTable is a table in the output of the status command.
@@ -19,7 +19,7 @@ type statusTable struct {
 // statusRow is a row of a statusTable.
 type statusRow struct {
 	cells string
-	state converge.Health // state is the worst health of the components in the row.
+	state status.Health // state is the worst health of the components in the row.
 }
 
 // write prints the table's header and the given rows.
@@ -32,10 +32,10 @@ func (t statusTable) write(out io.Writer, rows []statusRow) error {
 	return w.Flush()
 }
 
-func (t *statusTable) add(states []converge.Health, format string, args ...any) {
-	r := statusRow{cells: fmt.Sprintf(format, args...), state: converge.Healthy}
+func (t *statusTable) add(states []status.Health, format string, args ...any) {
+	r := statusRow{cells: fmt.Sprintf(format, args...), state: status.Healthy}
 	for _, s := range states {
-		if s == converge.Unhealthy || r.state == converge.Healthy {
+		if s == status.Unhealthy || r.state == status.Healthy {
 			r.state = s
 		}
 	}
@@ -43,20 +43,20 @@ func (t *statusTable) add(states []converge.Health, format string, args ...any) 
 }
 
 // statusTables returns the tables for nodes, control plane components, etcd and, if there are any, add-ons.
-func statusTables(s converge.Status) []statusTable {
+func statusTables(s status.Status) []statusTable {
 	nodes := statusTable{head: "NODE\tSTATE\tROLES\tVERSION\tRUNTIME\tADDRESS"}
 	for _, n := range s.Nodes {
 		state := stateText(n.State)
 		if n.Cordoned {
 			state += ", cordoned"
 		}
-		nodes.add([]converge.Health{n.State}, "%s\t%s\t%s\t%s\t%s\t%s", n.Name, state,
+		nodes.add([]status.Health{n.State}, "%s\t%s\t%s\t%s\t%s\t%s", n.Name, state,
 			orDash(strings.Join(n.Roles, ",")), orDash(n.Version),
 			orDash(strings.Replace(n.Runtime, "://", " ", 1)), orDash(n.Address))
 	}
 	planes := statusTable{head: "CONTROL PLANE\tAPI SERVER\tCONTROLLER MANAGER\tSCHEDULER"}
 	for _, p := range s.ControlPlanes {
-		planes.add([]converge.Health{p.APIServer.State, p.ControllerManager.State, p.Scheduler.State}, "%s\t%s\t%s\t%s",
+		planes.add([]status.Health{p.APIServer.State, p.ControllerManager.State, p.Scheduler.State}, "%s\t%s\t%s\t%s",
 			p.Host, programState(p.APIServer), programState(p.ControllerManager), programState(p.Scheduler))
 	}
 	members := "ETCD MEMBER"
@@ -70,7 +70,7 @@ func statusTables(s converge.Status) []statusTable {
 	if len(s.Addons) > 0 {
 		inside := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
-			inside.add([]converge.Health{a.State}, "%s\t%s", a.Name, stateText(a.State))
+			inside.add([]status.Health{a.State}, "%s\t%s", a.Name, stateText(a.State))
 		}
 		tables = append(tables, inside)
 	}
@@ -78,28 +78,28 @@ func statusTables(s converge.Status) []statusTable {
 }
 
 // memberTable returns the table of an etcd cluster's members.
-func memberTable(head string, e converge.EtcdStatus) statusTable {
+func memberTable(head string, e status.EtcdStatus) statusTable {
 	t := statusTable{head: head + "\tSTATE\tROLE\tVERSION\tDATABASE"}
 	for _, m := range e.Members {
-		t.add([]converge.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateText(m.State), memberRole(m),
+		t.add([]status.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateText(m.State), memberRole(m),
 			orDash(m.Version), memberDatabase(m))
 	}
 	return t
 }
 
-func memberRole(m converge.MemberStatus) string {
+func memberRole(m status.MemberStatus) string {
 	switch {
 	case m.Leader:
 		return "leader"
 	case m.Learner:
 		return "learner"
-	case m.State != converge.Healthy: // Show no Raft role for an unhealthy etcd member.
+	case m.State != status.Healthy: // Show no Raft role for an unhealthy etcd member.
 		return "-"
 	}
 	return "follower"
 }
 
-func memberDatabase(m converge.MemberStatus) string {
+func memberDatabase(m status.MemberStatus) string {
 	switch {
 	case m.ID == "":
 		return "-"
@@ -109,18 +109,18 @@ func memberDatabase(m converge.MemberStatus) string {
 	return size(m.Size)
 }
 
-func stateText(h converge.Health) string {
+func stateText(h status.Health) string {
 	switch h {
-	case converge.Healthy:
+	case status.Healthy:
 		return "healthy"
-	case converge.Unhealthy:
+	case status.Unhealthy:
 		return "UNHEALTHY"
 	}
 	return string(h)
 }
 
-func programState(p converge.ProgramStatus) string {
-	if p.State == converge.Healthy && p.Version != "" {
+func programState(p status.ProgramStatus) string {
+	if p.State == status.Healthy && p.Version != "" {
 		return stateText(p.State) + ", " + p.Version
 	}
 	return stateText(p.State)

@@ -9,15 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")
 
-// TestShowStatus renders the status golden files of package converge as text.
+// TestShowStatus renders the status golden files of package status as text.
 func TestShowStatus(t *testing.T) {
-	files, err := filepath.Glob("../converge/testdata/status-*.json")
+	files, err := filepath.Glob("../inspect/status/testdata/status-*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no status files found: %v", err)
 	}
@@ -28,7 +28,7 @@ func TestShowStatus(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var s converge.Status
+			var s status.Status
 			if err := json.Unmarshal(content, &s); err != nil {
 				t.Fatal(err)
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -33,7 +33,7 @@ func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.
 	} else {
 		w.view.Close() // the progress display would overwrite the output
 	}
-	err := converge.Watch(c.Context(), w.Session, every, begin, show)
+	err := status.Watch(c.Context(), w.Session, every, begin, show)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}
@@ -42,14 +42,14 @@ func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.
 
 // printStatuses returns a function that prints each status as a line of JSON, or as text under a timestamp. Text
 // updates are separated by blank lines.
-func printStatuses(c *cobra.Command, output string) func(converge.Status) error {
+func printStatuses(c *cobra.Command, output string) func(status.Status) error {
 	out := c.OutOrStdout()
 	if output == "json" {
 		e := json.NewEncoder(out)
-		return func(s converge.Status) error { return e.Encode(s) }
+		return func(s status.Status) error { return e.Encode(s) }
 	}
 	between := ""
-	return func(s converge.Status) error {
+	return func(s status.Status) error {
 		var b bytes.Buffer // write each update at once, so readers never see part of one
 		fmt.Fprintf(&b, "%s%s\n", between, s.Time.Local().Format(time.DateTime))
 		between = "\n"
@@ -62,7 +62,7 @@ func printStatuses(c *cobra.Command, output string) func(converge.Status) error 
 }
 
 // drawStatuses returns callbacks that draw each status over the previous one.
-func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(converge.Status) error) {
+func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(status.Status) error) {
 	v := watchState{interval: every}
 	begin = func() {
 		v.refreshingSince = time.Now()
@@ -70,7 +70,7 @@ func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(co
 			live.Show(v.rows)
 		}
 	}
-	show = func(s converge.Status) error {
+	show = func(s status.Status) error {
 		v.status, v.updatedAt, v.refreshingSince = s, time.Now(), time.Time{}
 		live.Show(v.rows)
 		return nil
@@ -80,7 +80,7 @@ func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(co
 
 // watchState is the state of the --watch display.
 type watchState struct {
-	status          converge.Status
+	status          status.Status
 	updatedAt       time.Time     // updatedAt is the time at which the cluster status was received.
 	refreshingSince time.Time     // start of the current refresh; zero between refreshes
 	interval        time.Duration // pause between refreshes
@@ -122,10 +122,10 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 }
 
 // nodesText returns a line with the number of healthy nodes and control plane nodes.
-func nodesText(s converge.Status) string {
+func nodesText(s status.Status) string {
 	nodes, cordoned, planes := 0, 0, 0
 	for _, n := range s.Nodes {
-		if n.State == converge.Healthy {
+		if n.State == status.Healthy {
 			nodes++
 		}
 		if n.Cordoned {
@@ -133,8 +133,8 @@ func nodesText(s converge.Status) string {
 		}
 	}
 	for _, p := range s.ControlPlanes {
-		if p.APIServer.State == converge.Healthy && p.ControllerManager.State == converge.Healthy &&
-			p.Scheduler.State == converge.Healthy {
+		if p.APIServer.State == status.Healthy && p.ControllerManager.State == status.Healthy &&
+			p.Scheduler.State == status.Healthy {
 			planes++
 		}
 	}
@@ -147,7 +147,7 @@ func nodesText(s converge.Status) string {
 
 // findingRows renders problems and then warnings within the given number of rows. It uses the most detailed form that
 // fits: with fixes, with full messages, or one row each.
-func findingRows(s converge.Status, width, room int) []ui.Row {
+func findingRows(s status.Status, width, room int) []ui.Row {
 	if len(s.Findings) == 0 {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
 	}
@@ -203,7 +203,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 	}
 	shown, unhealthy := make([][]statusRow, len(tables)), make([]int, len(tables))
 	for i, t := range tables {
-		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == converge.Healthy })
+		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == status.Healthy })
 		unhealthy[i] = len(bad)
 		shown[i] = bad[:min(len(bad), max(0, room-3))]
 		room -= taken(len(shown[i]), len(t.rows))
@@ -222,7 +222,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		_ = t.write(&b, shown[i]) // writing to memory cannot fail
 		rows = append(rows, ui.Row{})
 		for k, line := range slices.Collect(strings.Lines(b.String())) {
-			red := k > 0 && shown[i][k-1].state == converge.Unhealthy
+			red := k > 0 && shown[i][k-1].state == status.Unhealthy
 			rows = append(rows, ui.Row{Text: strings.TrimRight(line, " \n"), Red: red})
 		}
 		switch more := len(t.rows) - len(shown[i]); {

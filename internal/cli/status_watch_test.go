@@ -12,17 +12,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-func readStatus(t *testing.T, name string) converge.Status {
+func readStatus(t *testing.T, name string) status.Status {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join("../converge/testdata", "status-"+name+".json"))
+	content, err := os.ReadFile(filepath.Join("../inspect/status/testdata", "status-"+name+".json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var s converge.Status
+	var s status.Status
 	if err := json.Unmarshal(content, &s); err != nil {
 		t.Fatal(err)
 	}
@@ -30,16 +30,16 @@ func readStatus(t *testing.T, name string) converge.Status {
 }
 
 // largeStatus returns the status of a 500-node cluster in which the given number of nodes are down.
-func largeStatus(t *testing.T, down int) converge.Status {
+func largeStatus(t *testing.T, down int) status.Status {
 	s := readStatus(t, "well")
 	for i := len(s.Nodes); i < 500; i++ {
-		s.Nodes = append(s.Nodes, converge.NodeStatus{
-			Name: fmt.Sprintf("w%d", i-2), State: converge.Healthy, Roles: []string{"worker"}, Version: "v1.37.1",
+		s.Nodes = append(s.Nodes, status.NodeStatus{
+			Name: fmt.Sprintf("w%d", i-2), State: status.Healthy, Roles: []string{"worker"}, Version: "v1.37.1",
 		})
 	}
 	for i := 100; i < 100+down; i++ {
 		n := &s.Nodes[i]
-		n.State, n.Why = converge.Unhealthy, "NodeStatusUnknown: Kubelet stopped posting node status."
+		n.State, n.Why = status.Unhealthy, "NodeStatusUnknown: Kubelet stopped posting node status."
 		s.Findings = append(s.Findings, plan.Finding{
 			Severity: plan.SeverityError, Host: n.Name, Remedy: "Look at it, or take it out of the cluster file",
 			Message: "the host is unreachable: dialling 10.0.0.1:22: no route to host",
@@ -51,12 +51,12 @@ func largeStatus(t *testing.T, down int) converge.Status {
 
 var watchTime = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
-func watchedAt(s converge.Status) watchState {
+func watchedAt(s status.Status) watchState {
 	return watchState{status: s, updatedAt: watchTime, interval: 5 * time.Second}
 }
 
 func TestWatchRows(t *testing.T) {
-	for name, s := range map[string]converge.Status{
+	for name, s := range map[string]status.Status{
 		"well": readStatus(t, "well"), "broken": readStatus(t, "broken"), "quorum-lost": readStatus(t, "quorum-lost"),
 		"500-nodes": largeStatus(t, 2), "500-nodes-down": largeStatus(t, 60),
 	} {
@@ -150,7 +150,7 @@ func TestPrintedWatch(t *testing.T) {
 		}
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	var last converge.Status
+	var last status.Status
 	if len(lines) != 2 || json.Unmarshal([]byte(lines[1]), &last) != nil || last.Cluster != "prod" {
 		t.Errorf("JSON output:\n%s", out.String())
 	}

@@ -16,10 +16,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
+	"github.com/kubewright/kubewright/internal/inspect/logs"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -91,7 +92,7 @@ const runsKept = 5
 func gather(ctx context.Context, a *archive, w *clusterSession, in input) error {
 	a.passwords = w.cluster.Passwords()
 	a.addConfiguration("cluster.yaml", in.content)
-	d, err := converge.Diagnose(ctx, w.Session, w.apply, w.noBundle)
+	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noBundle)
 	if err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ type archiveFile struct {
 func collectLogs(ctx context.Context, w *clusterSession, host string) []archiveFile {
 	limited, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	logs, err := converge.ReadLogs(limited, w.Session, host)
+	logs, err := logs.ReadAll(limited, w.Session, host)
 	if err != nil {
 		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
 	}

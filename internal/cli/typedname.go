@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 )
 
 // nameConfirmation confirms a destructive operation with the cluster name. Users type the name at a prompt, and scripts
@@ -45,7 +45,7 @@ func (n nameConfirmation) ask(c *cobra.Command, cluster string) error {
 		return nil
 	}
 	return askFor(c, fmt.Sprintf("To confirm, type the cluster name (%s): ", cluster),
-		converge.ErrDeclined, func(a string) bool { return a == cluster })
+		engine.ErrDeclined, func(a string) bool { return a == cluster })
 }
 
 // open validates the confirmation flags and opens a session for a destructive command. If --cluster does not match, it

@@ -25,13 +25,16 @@ import (
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/component/timesync"
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	record "github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -355,7 +358,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	defer dialer.Close()
 	view := ui.New(w, false)
 	defer view.Close()
-	id, err := converge.NewRunID(time.Now())
+	id, err := engine.NewRunID(time.Now())
 	if err != nil {
 		return err
 	}
@@ -364,8 +367,8 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	defer func() { _ = journal.Close() }()
-	s, err := converge.Open(ctx, converge.Options{
-		Cluster: c, Connect: converge.OverSSH(dialer, binary, nil),
+	s, err := engine.Open(ctx, engine.Options{
+		Cluster: c, Connect: fleet.OverSSH(dialer, binary, nil),
 		Blobs:  blobsOf{store},
 		Events: func(v event.Event) { journal.Record(v); view.Event(v) },
 		Holder: agent.Holder{Run: id, Who: "somebody", From: "here", Since: time.Now(), Doing: doing},
@@ -374,7 +377,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	defer s.Close()
-	apply := converge.ApplyOperation{Components: hostPreparation(all[0])}
+	apply := operation.Apply{Components: hostPreparation(all[0])}
 	if doing == "apply" {
 		_, err := apply.Run(ctx, s, func(p *plan.Plan) error { return p.Text(w, plan.TextOptions{Lines: 20}) })
 		return err
@@ -387,8 +390,8 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 }
 
 // hostPreparation returns the components that prepare hosts, without the packages that other components need.
-func hostPreparation(b *bundle.Bundle) converge.Components {
-	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
+func hostPreparation(b *bundle.Bundle) all.Components {
+	return func(w all.Input) ([]plan.Step, []plan.Finding) {
 		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, FirstStep: w.FirstStep}
 		clocks := timesync.Input{Context: c}
 		c.All = component.List{timesync.Component(hostprep.Provides)}

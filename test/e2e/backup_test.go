@@ -25,8 +25,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // s3 starts an S3-compatible store with the bucket "backups" on a machine. It returns the cluster file entry for the
@@ -52,7 +52,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 }
 
 // listBackups returns the existing backups, newest first.
-func (o operator) listBackups(t *testing.T) (all []converge.KeptBackup) {
+func (o operator) listBackups(t *testing.T) (all []operation.KeptBackup) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(o.run(t, "backup", "list", "--output", "json").stdout), &all); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // dockerSettings configures a registry on m1, whose certificate is for *.example.com.
@@ -139,7 +139,7 @@ END`)
 		t.Errorf("the log of etcd is:\n%s", got)
 	}
 	o.succeedsSoon(t, "m1", kubectl+"top pod web")
-	tried := func(n converge.NodeReachStatus) bool { return n.Node == node && n.State == converge.Healthy }
+	tried := func(n status.NodeReachStatus) bool { return n.Node == node && n.State == status.Healthy }
 	if s := o.podNetwork(t); !s.Healthy || !slices.ContainsFunc(s.PodNetwork.From, tried) {
 		t.Errorf("status says %+v", s.PodNetwork)
 	}

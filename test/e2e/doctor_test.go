@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
 // checkInitLook runs "init --look". Each host in the resulting file must be named after its hostname, and preceded by a
@@ -50,7 +50,7 @@ func (o operator) checkInitLook(t *testing.T) {
 func (o operator) checkPreflight(t *testing.T) {
 	t.Helper()
 	r := o.run(t, "check", "--output", "json")
-	var s converge.Checks
+	var s doctor.Checks
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatalf("cannot parse the output of check: %v\n%s%s", err, r.stdout, r.stderr)
 	}
@@ -58,10 +58,10 @@ func (o operator) checkPreflight(t *testing.T) {
 	passed := map[string]bool{}
 	for _, c := range s.Checks {
 		// The test machine's disk is shared with other work, so its latency says nothing about Kubewright.
-		if c.Outcome != converge.Pass && c.Outcome != converge.Warn && c.Name != "disk latency" {
+		if c.Outcome != doctor.Pass && c.Outcome != doctor.Warn && c.Name != "disk latency" {
 			t.Errorf("on fresh machines, check reports %+v", c)
 		}
-		if c.Outcome == converge.Pass || c.Outcome == converge.Warn && c.Value != "" {
+		if c.Outcome == doctor.Pass || c.Outcome == doctor.Warn && c.Value != "" {
 			passed[c.Name] = true
 		}
 	}
@@ -74,16 +74,16 @@ func (o operator) checkPreflight(t *testing.T) {
 }
 
 // diagnosed runs doctor and expects each of the causes, which maps a cause to an affected host.
-func (o operator) diagnosed(t *testing.T, causes map[string]string) converge.Diagnosis {
+func (o operator) diagnosed(t *testing.T, causes map[string]string) doctor.Diagnosis {
 	t.Helper()
 	r := o.run(t, "doctor", "--output", "json")
-	var d converge.Diagnosis
+	var d doctor.Diagnosis
 	if err := json.Unmarshal([]byte(r.stdout), &d); err != nil || r.code != 1 || d.Healthy {
 		t.Fatalf("doctor exits with %d: %v\n%s%s", r.code, err, r.stdout, r.stderr)
 	}
 	o.ran.add("doctor") // Its main use is to find a cause, which exits with 1.
 	for cause, host := range causes {
-		if !slices.ContainsFunc(d.Causes, func(c converge.Cause) bool {
+		if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
 			return c.Name == cause && slices.Contains(c.Hosts, host)
 		}) {
 			t.Errorf("doctor does not report for %s the cause %s:\n%s", host, cause, r.stdout)
@@ -137,7 +137,7 @@ func (o operator) checkDoctor(t *testing.T) {
 	o.on(t, "m5", "ip address del "+address+"/32 dev eth0; cat /root/was >/etc/resolv.conf; rm /root/was")
 	o.on(t, "m4", "ip link set eth0 mtu 1500")
 	o.on(t, "m3", "rm "+certificate)
-	if !slices.ContainsFunc(d.Causes, func(c converge.Cause) bool {
+	if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
 		of := strings.HasPrefix(c.Name, "something was changed")
 		return of && slices.ContainsFunc(c.Explains, func(f plan.Finding) bool {
 			return f.Host == "m2" && strings.HasPrefix(f.Message, "kube-apiserver")

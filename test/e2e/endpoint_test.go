@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // TestEndpoint builds a cluster whose API has a virtual IP on two load balancer hosts (guide C), and tests failover
@@ -120,7 +120,7 @@ func TestEndpoint(t *testing.T) {
 // holder returns the machine that holds the virtual IP according to status. It must be one of may.
 func (o operator) holder(t *testing.T, may ...string) string {
 	t.Helper()
-	var s converge.Status
+	var s status.Status
 	if err := json.Unmarshal([]byte(o.run(t, "status", "--output", "json").stdout), &s); err != nil {
 		t.Fatal(err)
 	}

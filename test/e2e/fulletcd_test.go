@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // TestFullEtcd fills the etcd database until it rejects writes, and frees it in three ways: with the exact commands in
@@ -90,7 +90,7 @@ func (o operator) freedByApply(t *testing.T) {
 		t.Error("the plan does not show the defragmentation and the disarming")
 	}
 	members := o.podNetwork(t).Etcd.Members
-	leader := members[slices.IndexFunc(members, func(m converge.MemberStatus) bool { return m.Leader })].Host
+	leader := members[slices.IndexFunc(members, func(m status.MemberStatus) bool { return m.Leader })].Host
 	const step = "etcd defragmented"
 	ended := o.killedAt(t, func(v event.Event) bool { return v.Kind == event.StepDone && v.Step == step })
 	if ended != nil {

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // podNetwork runs status and returns the result. It logs the Pod network summary and the findings.
-func (o operator) podNetwork(t *testing.T) converge.Status {
+func (o operator) podNetwork(t *testing.T) status.Status {
 	t.Helper()
 	r := o.run(t, "status", "--output", "json")
-	var s converge.Status
+	var s status.Status
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatalf("cannot parse the output of status: %v\n%s%s", err, r.stdout, r.stderr)
 	}
@@ -31,14 +31,14 @@ func (o operator) podNetwork(t *testing.T) converge.Status {
 // breakPodNetwork breaks the Pod network on one node in ways that users do, and checks that Kubewright reports it.
 func (o operator) breakPodNetwork(t *testing.T) {
 	s := o.podNetwork(t)
-	i := slices.IndexFunc(s.PodNetwork.From, func(n converge.NodeReachStatus) bool {
-		return n.Node != "m1" && n.State == converge.Healthy
+	i := slices.IndexFunc(s.PodNetwork.From, func(n status.NodeReachStatus) bool {
+		return n.Node != "m1" && n.State == status.Healthy
 	})
 	if !s.Healthy || i < 0 || s.PodNetwork.Asked < 2 || s.PodNetwork.Pods.Reached != s.PodNetwork.Asked {
 		t.Fatalf("for a new cluster, status reports %+v, %+v", s.PodNetwork, s.Findings)
 	}
 	node := s.PodNetwork.From[i].Node
-	said := func(s converge.Status, kind plan.Kind) {
+	said := func(s status.Status, kind plan.Kind) {
 		t.Helper()
 		is := func(f plan.Finding) bool { return f.Host == node && f.Kind == kind }
 		if s.Healthy || !slices.ContainsFunc(s.Findings, is) {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // applyRotation runs apply and logs its timeline. It returns the messages about what the rotations are waiting for.
@@ -33,7 +33,7 @@ func (o operator) applyRotation(t *testing.T, code int) (waits string) {
 // unfinished returns the keys that have not completed the rotation to generation, with their stages.
 func (o operator) unfinished(t *testing.T, generation int) (list []string) {
 	t.Helper()
-	var found struct{ Keys []converge.KeyStatus }
+	var found struct{ Keys []status.KeyStatus }
 	if err := json.Unmarshal([]byte(o.run(t, "certificates", "-o", "json").stdout), &found); err != nil ||
 		len(found.Keys) == 0 {
 		t.Fatalf("no keys are listed: %v", err)

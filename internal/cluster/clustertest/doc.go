@@ -1,0 +1,2 @@
+// Package clustertest provides cluster files, host facts and bundles for tests.
+package clustertest

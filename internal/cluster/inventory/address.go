@@ -1,0 +1,156 @@
+package inventory
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// WithInternalAddresses returns a copy of the cluster in which hosts without internalAddresses have detected ones. An
+// unreachable host keeps the addresses recorded on the control planes, so that other hosts do not drop it from their
+// configuration.
+func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
+	spec := *c.Cluster
+	spec.Hosts = slices.Clone(spec.Hosts)
+	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
+	for i := range spec.Hosts {
+		h := &spec.Hosts[i]
+		if len(h.InternalAddresses) > 0 {
+			continue
+		}
+		if _, answered := hosts[h.Name]; !answered {
+			h.InternalAddresses = recordedAddresses(hosts, *h)
+			continue
+		}
+		h.InternalAddresses = choose()(*h)
+	}
+	whole := *c
+	whole.Cluster = &spec
+	return &whole
+}
+
+// recordedAddresses returns the internal addresses of h from the inventory, the host list stored on control planes. It
+// returns nil unless the stored name and SSH address both match the cluster file.
+func recordedAddresses(hosts map[string]facts.Host, h v1alpha1.Host) []string {
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		if hosts[name].Inventory == nil {
+			continue
+		}
+		for _, i := range hosts[name].Inventory.Hosts {
+			if i.Name == h.Name && i.Address == h.Address && len(i.InternalAddresses) > 0 {
+				return slices.Clone(i.InternalAddresses)
+			}
+		}
+	}
+	return nil
+}
+
+// addressChooser returns a function that picks a host's internal addresses: for each IP family, the first address that
+// no other host has. Behind NAT, as with Vagrant, all hosts have the same address on the interface of the default
+// route. A host keeps an address that is recorded for no other host, so that the choice does not depend on which hosts
+// are reachable.
+func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
+	known := Merged(hosts)
+	have, had := map[netip.Addr]int{}, map[string]int{}
+	for _, h := range c.Hosts {
+		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
+		for _, a := range slices.Compact(own) { // an address can be on two interfaces
+			have[a]++
+		}
+		for _, a := range known[h.Name].InternalAddresses {
+			had[a]++
+		}
+	}
+	owners := newAddressOwners(c, hosts, known)
+	return func(h v1alpha1.Host) []string {
+		var candidates []netip.Addr
+		for _, s := range known[h.Name].InternalAddresses {
+			if a, _ := netip.ParseAddr(s); had[s] == 1 && slices.Contains(hosts[h.Name].Addresses, a) {
+				candidates = append(candidates, a)
+			}
+		}
+		for _, a := range hosts[h.Name].Addresses {
+			if have[a] == 1 && owners.allow(h, a) {
+				candidates = append(candidates, a)
+			}
+		}
+		var list []string
+		families := map[bool]bool{}
+		for _, a := range candidates {
+			if !families[a.Is4()] {
+				families[a.Is4()], list = true, append(list, a.String())
+			}
+		}
+		return list
+	}
+}
+
+// addressOwners decides which of the addresses that a host reports may become its internal address. That address goes
+// into the host's certificates and into configuration files on other hosts.
+type addressOwners struct {
+	cluster *cluster.Cluster
+	ranges  []netip.Prefix // Pod and Service CIDRs
+	sans    clusterobjects.SANs
+	// unreachable holds the internal addresses of the unreachable hosts.
+	unreachable map[string]bool
+}
+
+func newAddressOwners(c *cluster.Cluster, hosts map[string]facts.Host,
+	known map[string]facts.InventoryHost) addressOwners {
+	o := addressOwners{cluster: c, sans: clusterobjects.SANsOf(c), unreachable: map[string]bool{}}
+	for _, s := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
+		if p, err := netip.ParsePrefix(s); err == nil {
+			o.ranges = append(o.ranges, p)
+		}
+	}
+	for _, h := range c.Hosts {
+		if _, answered := hosts[h.Name]; !answered {
+			for _, a := range known[h.Name].InternalAddresses {
+				o.unreachable[a] = true
+			}
+		}
+	}
+	return o
+}
+
+// allow reports whether a host may take an address that it did not have before.
+func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
+	// Reject IPv6 zones, which may be any text including line breaks, and IPv4-mapped addresses, which would bypass the
+	// checks for their IPv4 form.
+	if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() {
+		return false
+	}
+	if slices.ContainsFunc(o.ranges, func(p netip.Prefix) bool { return p.Contains(a) }) {
+		return false
+	}
+	return o.cluster.RunsStaticPods(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
+}
+
+// SharedAddresses returns a blocking finding for each new host that also has another host's node address, and would
+// therefore connect to itself instead of to that host.
+func SharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	owners := map[string]string{}
+	for _, h := range c.Hosts {
+		owners[cluster.NodeAddress(h)] = h.Name
+	}
+	var list []plan.Finding
+	for _, h := range c.Hosts {
+		f := hosts[h.Name]
+		for _, a := range f.Addresses {
+			if other := owners[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
+				list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+					Message: "duplicate IP address: this host also has " + a.String() +
+						", which is the node address of " + other,
+					Remedy: "Set internalAddresses of " + other + " to an address that no other host has"})
+			}
+		}
+	}
+	return list
+}

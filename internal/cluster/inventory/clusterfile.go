@@ -1,0 +1,41 @@
+package inventory
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// Names of the steps that store the cluster file on control planes.
+const (
+	fileStep    = "cluster file"
+	HealthyStep = "healthy cluster file"
+)
+
+// FileSteps returns steps that store two exact copies of the cluster file on each control plane. The first allows
+// recovery if the workstation is lost. The second is written only when the cluster is healthy, so that the user can
+// roll back a bad change. The file holds no secrets, only references to them. If content is empty, there are no steps.
+func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) []plan.Step {
+	if len(content) == 0 {
+		return nil
+	}
+	var steps []plan.Step
+	for _, remembered := range []struct{ step, path string }{
+		{fileStep, files.ClusterFilePath}, {HealthyStep, files.HealthyFilePath},
+	} {
+		f := files.NewFile(remembered.path, string(content))
+		f.Mode, f.ShowMasked = 0o600, true
+		for _, h := range c.With(v1alpha1.ControlPlane) {
+			if _, ok := hosts[h.Name]; ok {
+				steps = append(steps, plan.Step{
+					StepID: plan.StepID{Host: h.Name, Name: remembered.step}, Resources: []resource.Resource{f},
+					Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
+				})
+			}
+		}
+	}
+	return steps
+}

@@ -1,0 +1,201 @@
+package inventory
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// Names of the steps that this package adds.
+const (
+	IdentityStep  = "identity"
+	inventoryStep = "inventory"
+)
+
+// Identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
+// The last argument is the ID to use for a new cluster.
+func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
+	byID := map[string][]string{}
+	coreHosts, answered := c.CoreHosts(), 0
+	for _, h := range coreHosts {
+		f, ok := hosts[h.Name]
+		if !ok {
+			continue
+		}
+		answered++
+		if i := f.Identity.Cluster; i != "" {
+			byID[i] = append(byID[i], h.Name)
+		}
+	}
+	switch {
+	case len(byID) > 1:
+		var all []string
+		for _, i := range slices.Sorted(maps.Keys(byID)) {
+			all = append(all, fmt.Sprintf("%s in cluster %s", strings.Join(byID[i], ", "), i))
+		}
+		return "", []plan.Finding{{Message: "the control-plane and etcd hosts belong to different clusters: " +
+			strings.Join(all, "; "),
+			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for " +
+				"use in another cluster", Blocks: true}}
+	case len(byID) == 0 && answered < len(coreHosts):
+		// An unreachable host may have the cluster ID: an earlier run may have stopped right after writing the ID
+		// there.
+		return "", []plan.Finding{
+			{
+				Message: fmt.Sprintf(
+					"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
+						"reachable, and none of them belongs to a cluster", answered, len(coreHosts)),
+				Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the " +
+					"command again",
+				Blocks: true}}
+	case len(byID) == 0:
+		id = fresh
+	}
+	for i := range byID {
+		id = i
+	}
+	machines := map[string]string{}
+	for _, h := range c.Hosts {
+		f, ok := hosts[h.Name]
+		if !ok {
+			continue
+		}
+		if i := f.Identity.Cluster; i != "" && i != id {
+			problems = append(problems,
+				plan.Finding{Host: h.Name, Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)",
+					f.Identity.ClusterName, i),
+					Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to " +
+						"free the host",
+					Blocks: true})
+		}
+		if m := f.Identity.Machine; m != "" && machines[m] != "" {
+			problems = append(problems,
+				plan.Finding{Host: h.Name,
+					Message: fmt.Sprintf(
+						"this host and %s have the same /etc/machine-id: they are either one machine under two "+
+							"names, or clones",
+						machines[m]),
+					Remedy: "Give the clone a new machine ID: " + facts.NewMachineID + ", then reboot it",
+					Blocks: true})
+		} else {
+			machines[m] = h.Name
+		}
+	}
+	return id, problems
+}
+
+// IdentitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts
+// gets it first, because later runs read it from there.
+func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) []plan.Step {
+	known := plan.Condition{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
+	keeps := map[string]bool{}
+	for _, h := range c.CoreHosts() {
+		keeps[h.Name] = true
+		known.Of = append(known.Of, plan.StepID{Host: h.Name, Name: IdentityStep})
+	}
+	known.AtLeast = len(known.Of)/2 + 1
+	var steps []plan.Step
+	for _, h := range c.Hosts {
+		if _, ok := hosts[h.Name]; !ok {
+			continue
+		}
+		s := plan.Step{
+			StepID:    plan.StepID{Host: h.Name, Name: IdentityStep},
+			Resources: []resource.Resource{files.Identity{Cluster: id, ClusterName: c.Name}},
+		}
+		if !keeps[h.Name] {
+			s.Requires = []plan.Condition{known}
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// Desired returns the host list to store on the control planes: the hosts in the cluster file, and those that were
+// removed from the file but not reset. The steps argument holds all other steps of the plan, including those that
+// remove hosts.
+func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
+	steps []plan.Step) (facts.Inventory, []plan.Finding) {
+	machines := NewMachineIDs(c, hosts)
+	var problems []plan.Finding
+	var all facts.Inventory
+	for _, h := range c.Hosts {
+		i := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
+			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
+			InternalAddresses: h.InternalAddresses, Machine: machines.effectiveID(h)}
+		for _, r := range h.Roles {
+			i.Roles = append(i.Roles, string(r))
+		}
+		all.Hosts = append(all.Hosts, i)
+	}
+	gone := NotInFile(c, hosts, forget)
+	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		h := gone[name]
+		at := slices.IndexFunc(leavers, func(l facts.Leaver) bool { return l.Name == name })
+		_, leaves := removalConditions(steps, name)
+		switch {
+		case at >= 0 && leaves && leavers[at].Host != nil:
+			continue
+		case h.Left:
+			problems = append(problems,
+				plan.Finding{Message: fmt.Sprintf(
+					"%s was removed from the cluster but not reset: run \"kubewright reset %s\" when it is "+
+						"reachable again, or \"kubewright reset --forget %s\" to stop tracking it", name, name, name)})
+		case at >= 0 && leaves:
+			h.Left = true
+		default:
+			problems = append(problems,
+				plan.Finding{Message: fmt.Sprintf("%s is no longer in the cluster file and is left unchanged", name),
+					Remedy: fmt.Sprintf(
+						"Run \"kubewright reset %s\" to reset it or, if it is permanently gone, \"kubewright reset "+
+							"--forget %s\"",
+						name, name)})
+		}
+		all.Hosts = append(all.Hosts, h)
+	}
+	slices.SortFunc(all.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
+	return all, problems
+}
+
+// Steps returns steps that write the inventory (the cluster's host list) to the control planes. They run after
+// hosts have been removed from the cluster, because until then a later run needs the old inventory to find those hosts.
+func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver, all facts.Inventory,
+	others []plan.Step) ([]plan.Step, error) {
+	content, err := json.MarshalIndent(all, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	var gone []plan.Condition
+	for _, l := range leavers {
+		done, _ := removalConditions(others, l.Name)
+		gone = append(gone, done...)
+	}
+	var steps []plan.Step
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if _, ok := hosts[h.Name]; ok {
+			f := files.NewFile(agent.InventoryFile, string(content)+"\n")
+			f.Mode, f.ShowMasked = 0o600, true
+			steps = append(steps, plan.Step{
+				StepID: plan.StepID{Host: h.Name, Name: inventoryStep}, Resources: []resource.Resource{f},
+				Requires: append([]plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}, gone...),
+			})
+		}
+	}
+	return steps, nil
+}
+
+// Bootstrapped reports whether any host records that the cluster was bootstrapped.
+func Bootstrapped(hosts map[string]facts.Host) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(hosts)),
+		func(f facts.Host) bool { return f.Kubernetes.Formed })
+}

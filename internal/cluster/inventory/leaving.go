@@ -1,0 +1,66 @@
+package inventory
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// HostsToRemove returns the hosts that must be removed from the cluster because they are no longer in the cluster file,
+// by name. It omits hosts that were already removed but not reset.
+func HostsToRemove(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
+	left := NotInFile(c, hosts, forget)
+	maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Left })
+	return left
+}
+
+// NotInFile returns the hosts that are in the stored inventory but not in the cluster file, by name. It omits hosts
+// that the user asked to forget, and machines that are in the file under another name.
+func NotInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
+	known, staying := Merged(hosts), MachinesInFile(c, hosts)
+	for _, h := range c.Hosts {
+		delete(known, h.Name)
+	}
+	maps.DeleteFunc(known, func(name string, h facts.InventoryHost) bool {
+		return staying[h.Machine] != "" || slices.Contains(forget, name)
+	})
+	return known
+}
+
+// Merged merges the host lists (inventories) stored on the hosts into one map by host name. Session.Facts has
+// already removed the untrusted inventories.
+func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
+	known := map[string]facts.InventoryHost{}
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		if hosts[name].Inventory == nil {
+			continue
+		}
+		for _, h := range hosts[name].Inventory.Hosts {
+			if old, ok := known[h.Name]; !ok || old.Machine == "" || old.Left && !h.Left {
+				known[h.Name] = h
+			}
+		}
+	}
+	return known
+}
+
+// Host returns the connection settings of a host in the inventory.
+func Host(h facts.InventoryHost) v1alpha1.Host {
+	return v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{Port: h.Port, User: h.User,
+		Bastion: h.Bastion, Key: h.Key}}
+}
+
+// removalConditions returns a completion condition for every step that removes the host from the cluster. All
+// conditions must hold before the host is recorded as removed. The boolean is false if no step removes the host.
+func removalConditions(steps []plan.Step, host string) (done []plan.Condition, known bool) {
+	for _, s := range steps {
+		if s.Leaves == host {
+			done, known = append(done, plan.After(s.StepID)), true
+		}
+	}
+	return done, known
+}

@@ -1,0 +1,93 @@
+package inventory
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// MachineIDs compares the machine IDs that hosts report with the inventory. This matters because a host that reports
+// another host's ID is treated as that host under a new name, so the original is no longer removed or reset. Machine
+// IDs are not secret: every Node object shows one.
+type MachineIDs struct {
+	cluster *cluster.Cluster
+	hosts   map[string]facts.Host
+	known   map[string]facts.InventoryHost // inventory entries, by host name
+	owners  map[string][]string            // names in the inventory, by machine ID
+}
+
+func NewMachineIDs(c *cluster.Cluster, hosts map[string]facts.Host) MachineIDs {
+	m := MachineIDs{cluster: c, hosts: hosts, known: Merged(hosts), owners: map[string][]string{}}
+	for name, h := range m.known {
+		if h.Machine != "" {
+			m.owners[h.Machine] = append(m.owners[h.Machine], name)
+		}
+	}
+	for _, names := range m.owners {
+		slices.Sort(names)
+	}
+	return m
+}
+
+// effectiveID returns the machine ID of a host in the cluster file. It is the reported ID, or the one in the inventory
+// if the host is unreachable, reports none, or reports a disputed ID.
+func (m MachineIDs) effectiveID(h v1alpha1.Host) string {
+	reported := m.hosts[h.Name].Identity.Machine
+	if _, disputed := m.disputed(h); reported == "" || disputed {
+		return m.known[h.Name].Machine
+	}
+	return reported
+}
+
+// disputed reports whether a worker claims the machine ID of another host, and returns that host. A rename is not a
+// dispute: the worker has that host's address, or both are workers and the name and the address changed together.
+func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disputed bool) {
+	machine := m.hosts[h.Name].Identity.Machine
+	own := m.known[h.Name]
+	if own.Machine == machine || len(m.owners[machine]) == 0 || m.cluster.RunsStaticPods(h) {
+		return owner, false
+	}
+	for _, name := range m.owners[machine] {
+		if m.known[name].Address == h.Address {
+			return owner, false
+		}
+	}
+	owner = m.known[m.owners[machine][0]]
+	stays := m.cluster.Host(owner.Name)
+	return owner, hadCoreRole(owner) || own.Machine != "" && own.Address == h.Address ||
+		stays != nil && stays.Address == owner.Address
+}
+
+// Conflicts blocks the plan if a worker claims the machine ID of a host that was removed from the cluster file. If the
+// machine really moved, removing the old host and adding the new one at the same time would break its node.
+func (m MachineIDs) Conflicts(forget []string) []plan.Finding {
+	var list []plan.Finding
+	for _, h := range m.cluster.Hosts {
+		owner, disputed := m.disputed(h)
+		if !disputed || m.cluster.Host(owner.Name) != nil || slices.Contains(forget, owner.Name) {
+			continue
+		}
+		list = append(list, plan.Finding{Blocks: true,
+			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and is no longer in the "+
+				"cluster file",
+				h.Name, h.Address, owner.Name, owner.Address),
+			Remedy: fmt.Sprintf("If %s is a clone, give it its own ID: %s. If it is the same machine, first apply a "+
+				"cluster file that has %s at the new address, then rename it", h.Name, facts.NewMachineID, owner.Name)})
+	}
+	return list
+}
+
+// MachinesInFile returns the names of the hosts in the cluster file by machine ID.
+func MachinesInFile(c *cluster.Cluster, hosts map[string]facts.Host) map[string]string {
+	ids, names := NewMachineIDs(c, hosts), map[string]string{}
+	for _, h := range c.Hosts {
+		if machine := ids.effectiveID(h); machine != "" {
+			names[machine] = h.Name
+		}
+	}
+	return names
+}

@@ -1,0 +1,152 @@
+package keyring
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// recordKeeper caches the key record, the file on control planes that stores the cluster's keys and their rotation
+// state. The record is either fetched from a control plane or created on the workstation.
+type recordKeeper struct {
+	fetch func(ctx context.Context, host string) (map[string][]byte, error)
+
+	mu    sync.Mutex
+	state rotation.State  // the key rotation state that the current plan is based on
+	at    []string        // control planes that have the current key rotation state
+	full  rotation.Record // the key record including private keys; valid if its serial number equals state.Serial
+	// The moves field lists the pending key rotation stage changes, and the next field holds the key record that
+	// results from them. That record is generated only once, because all control planes must get the same keys.
+	moves  []rotation.Move
+	wanted rotation.Wanted
+	next   rotation.Record
+}
+
+// State returns the newest key rotation state on any control plane, and the control planes that have it. Other hosts
+// are ignored.
+func State(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.State, at []string) {
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		f, answered := hosts[h.Name]
+		if f.Kubernetes.Keys.Serial > state.Serial {
+			state, at = f.Kubernetes.Keys, nil
+		}
+		if answered && f.Kubernetes.Keys.Serial == state.Serial {
+			at = append(at, h.Name)
+		}
+	}
+	return state, at
+}
+
+// observe determines the key rotation state that the current plan is based on.
+func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state, r.at = State(c, hosts); r.full.Serial > r.state.Serial {
+		r.state, r.at = r.full.State, nil
+	}
+	return r.state
+}
+
+// setRecord stores the keys and rotation state that were created on the workstation for a new or restored cluster. The
+// control planes receive them later.
+func (r *recordKeeper) setRecord(record rotation.Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.full, r.state = record, record.State
+}
+
+// plan sets the key rotation stage changes that the current plan makes.
+func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Equal(moves, r.moves) {
+		r.next = rotation.Record{}
+	}
+	r.moves, r.wanted = moves, wanted
+}
+
+// current returns the cluster's key rotation state including private keys, fetching it from a control plane if
+// necessary.
+func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var failed []error
+	for _, host := range r.at {
+		if r.full.Serial == r.state.Serial {
+			break
+		}
+		files, err := r.fetch(ctx, host)
+		if err == nil {
+			r.full, err = rotation.Parse(files[rotation.RecordPath])
+		}
+		failed = append(failed, err)
+	}
+	if r.full.Serial != r.state.Serial {
+		return rotation.Record{}, errors.Join(fmt.Errorf("no control plane could provide %s", rotation.RecordPath),
+			errors.Join(failed...))
+	}
+	return r.full, nil
+}
+
+// content returns the key rotation state file that the control planes must have after the current plan has run.
+func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]byte, error)) ([]byte, error) {
+	record, err := r.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	moves, wanted := r.moves, r.wanted
+	r.mu.Unlock()
+	if len(moves) == 0 {
+		return record.Encode()
+	}
+	next, err := record.Advance(moves, wanted, live, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// keep the keys that were generated first, so that all control planes get the same ones
+	if r.next.Serial != next.Serial {
+		r.next = next
+	}
+	return r.next.Encode()
+}
+
+// restore reconciles the cluster's key rotation state with the key files in a backup. If the control planes have no
+// rotation state, it uses the state in the backup.
+func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
+	backup map[string][]byte) error {
+	r.observe(c, hosts)
+	record, err := r.current(ctx)
+	if err != nil {
+		return err
+	}
+	hasRecord, encryption := record.Serial > 0, ""
+	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
+		encryption = resource.DigestOf(content)
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		encryption = cmp.Or(encryption, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
+	}
+	if !hasRecord {
+		if record, err = rotation.Parse(backup[rotation.RecordPath]); err != nil {
+			return err
+		}
+	}
+	if record, err = record.Yields(encryption); err == nil && hasRecord {
+		record, err = record.Restored(backup, time.Now())
+	}
+	r.setRecord(record)
+	return err
+}

@@ -1,0 +1,89 @@
+package keyring
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// refusals returns the reasons why a key rotation cannot start. A refusal does not hold up other keys, whose rotation
+// may be urgent.
+func (r rotations) refusals(m rotation.Move) []plan.Finding {
+	if !m.Begins() {
+		return nil
+	}
+	refuse := func(why, remedy string) []plan.Finding {
+		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
+			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
+	}
+	own := r.wanted.Keys[m.Name]
+	switch {
+	case m.Name == rotation.Encryption:
+		return r.refusedEncryption(m)
+	case own.Source() == "":
+		return nil
+	case own.Source() == r.keys.State.Key(m.Name).Source,
+		pki.Same(own.Own.Certificate, []byte(r.keys.Certificates[m.Name.CA()])):
+		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses",
+			"Specify a new CA, or omit it to have Kubewright generate one")
+	}
+	for _, other := range rotation.Names() {
+		if pki.KeyID(own.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()])) &&
+			(other != m.Name || own.Distrust >= r.keys.State.Key(m.Name).Generation) {
+			return refuse(m.Name.Field()+".certificate uses the current key of "+other.Title(),
+				"Specify a CA with a new key")
+		}
+	}
+	return unusableCA(r.cluster, m.Name, r.now)
+}
+
+// refusedEncryption returns the reason why a change of the encryption settings is refused. The finding does not block
+// the plan, because earlier releases applied the rest of such a cluster file.
+func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
+	refuse := func(why, remedy string) []plan.Finding {
+		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
+			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
+	}
+	provider, resources := r.encryption()
+	plain := slices.DeleteFunc(slices.Clone(resources), func(name string) bool {
+		return pki.Covers(r.wanted.Resources, name)
+	})
+	switch has := r.keys.State.Key(m.Name).Generation; {
+	case controlplane.EncryptionByHand(provider):
+		return refuse(rotation.EncryptionConfig+" was edited manually",
+			fmt.Sprintf("Rotate its key manually too, and set encryption.generation: %d", has))
+	case r.wanted.Provider == v1alpha1.AESGCM && provider != v1alpha1.AESGCM:
+		return refuse("an aesgcm key is safe for only 200,000 writes", "Set encryption.provider: secretbox")
+	// require a new key generation, because a stale cluster file could also omit these resources
+	case len(plain) > 0 && m.Generation == has:
+		return refuse(strings.Join(plain, ", ")+" would be stored unencrypted",
+			fmt.Sprintf("If this is intended, set encryption.generation: %d", has+1))
+	}
+	return nil
+}
+
+// unusableCA returns the reason why a user-supplied CA cannot be put into use now.
+func unusableCA(c *cluster.Cluster, name rotation.Name, now time.Time) []plan.Finding {
+	own, brought := c.OwnCAs[name]
+	switch from, until := pki.Validity(own.Certificate); {
+	case !brought:
+	case own.Key == nil:
+		return []plan.Finding{{Blocks: true,
+			Message: name.Field() + " has no private key, but the control planes need it for signing",
+			Remedy:  "Specify the key. To keep the key of a root CA offline, give the cluster an intermediate CA"}}
+	case now.Before(from) || until.Before(now.Add(c.CertificateValidity())):
+		return []plan.Finding{{Blocks: true, Message: fmt.Sprintf("%s.certificate is valid only from %s to %s",
+			name.Field(), from.Format(time.DateOnly), until.Format(time.DateOnly)),
+			Remedy: "Specify a CA that is valid now and for at least certificates.validity (" +
+				c.Certificates.Validity + ") from now"}}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Preview holds the reports of the hosts before an upgrade.
+type Preview struct {
+	State
+	To    string                    // target version, such as "v1.37.3"
+	Found map[string]resource.Found // reports, by host
+	Lost  map[string]string         // errors of hosts that did not report
+}
+
+// Reports returns the reports to request from each host: disk space before any version change, and information from the
+// API before a minor upgrade.
+func (v Preview) Reports() map[string][]resource.Report {
+	c, all := v.Cluster, map[string][]resource.Report{}
+	for _, h := range c.Hosts {
+		if is := v.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && v.To != "" && is != v.To {
+			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
+		}
+	}
+	if !slices.ContainsFunc(v.Servers(), func(s server) bool { return s.EffectiveMinor < Minor(v.To) }) {
+		return all
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if !v.Hosts[h.Name].Kubernetes.API {
+			continue
+		}
+		apis := kubeapi.EndingAPIsReport{API: kubeapi.API{Servers: []string{c.APIServer(h)}}}
+		if !c.Audit.Disabled {
+			apis.AuditLog = controlplane.AuditLog
+		}
+		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
+		if h.Name == component.Executor(c, v.Hosts) {
+			all[h.Name] = append(all[h.Name], kubeapi.DrainsReport{API: apis.API}, kubeapi.NodesReport{API: apis.API})
+		}
+	}
+	return all
+}

@@ -1,0 +1,106 @@
+package upgrade
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// runningAt returns a cluster of three control planes and a worker, all at the given version.
+func runningAt(t *testing.T, version, more string) all.Input {
+	t.Helper()
+	return alltest.InputFor(t, clustertest.PlanesFile+clustertest.WorkerFile+more, func(name string, f *facts.Host) {
+		f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: version, API: name != "w1"}
+		if f.Kubernetes.API {
+			f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "kube-apiserver:" + version}
+		}
+	})
+}
+
+func TestPreview(t *testing.T) {
+	const mib = 1 << 20
+	var bundles []*bundle.Bundle
+	for _, v := range []string{"v1.37.3", "v1.37.1", "v1.36.8"} {
+		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Parts: []bundle.Part{{Kind: bundle.Image,
+			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib},
+				{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
+		}}})
+	}
+	disk, nodes := kernel.RoomReport{}.ID(), kubeapi.NodesReport{}.ID()
+	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }
+	for _, c := range []struct {
+		name, from string
+		report     resource.ID // the report from cp1
+		finds      any
+		says       string
+	}{
+		{"no upgrade", "v1.37.3", disk, free(1), ""},
+		{"enough space", "v1.37.1", disk, free(251), ""},
+		{"too little", "v1.37.1", disk, free(249), "need about 100MiB in /d, which leaves less than 15 %"},
+		{"no bundle for the old version", "v1.37.0", disk, free(251), "need about 140MiB"},
+		{"the report fails", "v1.37.1", disk, errors.New("I/O error"), "could not run: I/O error"},
+		{"within the skew", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
+		{"a foreign node", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},
+			"x is not in the cluster file, so its kubelet stays at v1.33.9"},
+		{"a host that is off", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
+			"w1 is unreachable"},
+		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
+			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
+			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},
+	} {
+		v := Preview{State: runningAt(t, c.from, "").upgrade(), To: "v1.37.3", Found: map[string]resource.Found{}}
+		v.Bundles = bundles
+		delete(v.Hosts, "w1")
+		for host, reports := range v.Reports() {
+			var found resource.Found
+			for _, r := range reports {
+				found.Add(r.ID(), nil, nil)
+			}
+			if err, _ := c.finds.(error); host == "cp1" {
+				found.Add(c.report, c.finds, err)
+			}
+			v.Found[host] = found
+		}
+		got := v.Findings()
+		if c.says == "" && len(got) > 0 ||
+			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
+			t.Errorf("%s: got %+v; want %q", c.name, got, c.says)
+		}
+	}
+}
+
+// A setting that only an intermediate Kubernetes version rejects must be reported in advance, because it would stop the
+// upgrade halfway.
+func TestSettingsOnTheWay(t *testing.T) {
+	w := runningAt(t, "v1.35.12",
+		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")
+	for _, v := range []string{"v1.37.3", "v1.36.8", "v1.35.12"} {
+		known := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{"kube-scheduler": {"feature-gates": {}}}}
+		if v != "v1.35.12" { // the 1.35 binary never sees this flag
+			known.Flags["kube-scheduler"]["newer"] = bundle.Flag{}
+		}
+		if v != "v1.36.8" {
+			known.Gates = map[string]bundle.Gate{"New": {Stage: "ALPHA"}}
+		}
+		w.Bundles = append(w.Bundles, &bundle.Bundle{Kubernetes: v,
+			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
+	}
+	c, _ := w.context(w.Bundles[0])
+	got := w.upgrade().CheckSettingsOnUpgradePath(c, w.Bundles[0])
+	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
+		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
+		t.Errorf("got %+v", got)
+	}
+}

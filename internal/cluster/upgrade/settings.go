@@ -1,0 +1,177 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/registry"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// CheckSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
+// through, starting with the target version.
+func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+	list := settings(c, wanted)
+	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
+	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
+		if b != c.Bundle { // the components check the current bundle themselves
+			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
+				registry.Lacking(c.Cluster, b))
+		}
+	}
+	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
+	// it.
+	if c.Ahead != nil {
+		others = append(others, c.Bundle)
+	}
+	for _, b := range others {
+		list = append(list, settings(c, b)...)
+	}
+	return list
+}
+
+// settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
+// It skips programs whose settings were not recorded when the bundle was built.
+func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),
+		emulated: c.Ahead != nil && wanted == c.Bundle}
+	f := c.Cluster.Cluster
+	for _, o := range component.AllOptions(c.Cluster) {
+		of := "kubernetes"
+		if o.Program == "etcd" {
+			of = "etcd"
+		}
+		s.flags(of, o.Program, o.Field+".extraArgs", o.Args)
+	}
+	s.config("kubelet", "kubelet.config", "KubeletConfiguration", f.Kubelet.Config)
+	if !f.KubeProxy.Disabled {
+		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)
+	}
+	return s.problems
+}
+
+type settingsCheck struct {
+	bundle    *bundle.Bundle
+	unchanged bool // the cluster is running and keeps its version
+	emulated  bool // newer control planes will emulate this version
+	problems  []plan.Finding
+}
+
+// refuse adds a blocking finding for a setting that a program would reject or ignore.
+func (s *settingsCheck) refuse(at, remedy, format string, a ...any) {
+	s.warn(at, format, a...)
+	p := &s.problems[len(s.problems)-1]
+	p.Blocks, p.Remedy = true, remedy
+}
+
+func (s *settingsCheck) warn(at, format string, a ...any) {
+	s.problems = append(s.problems, plan.Finding{Message: at + " in the cluster file: " + fmt.Sprintf(format, a...)})
+}
+
+// flags checks the flags of a program.
+func (s *settingsCheck) flags(of, program, field string, args map[string]string) {
+	known, version := s.bundle.Settings(of)
+	if known == nil || known.Flags[program] == nil {
+		return
+	}
+	who := program + " " + version
+	for _, name := range slices.Sorted(maps.Keys(args)) {
+		at := field + "." + name
+		flag, found := known.Flags[program][name]
+		switch {
+		case s.emulated && of == "kubernetes": // skip the check: the newer Kubernetes binary reads the flags
+		case !found && known.Partial:
+			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who,
+				name)
+		case !found:
+			s.refuse(at, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
+				"%s has no flag --%s and would not start", who, name)
+		case flag.Deprecated != "":
+			s.warn(at, "--%s of %s is deprecated and may be removed in a later version: %s", name, who, flag.Deprecated)
+		}
+		if name != "feature-gates" {
+			continue
+		}
+		for gate := range strings.SplitSeq(args[name], ",") {
+			gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
+			on, err := strconv.ParseBool(strings.TrimSpace(value))
+			if err != nil {
+				continue // the program itself reports the invalid value
+			}
+			gate = strings.TrimPrefix(gate, "kube:")
+			s.gate(known, who, at, gate, on)
+			if s.emulated && of == "kubernetes" && on && known.Gates[gate].Stage == "ALPHA" {
+				s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
+					"feature stores during the upgrade may not survive a rollback", gate, version)
+			}
+		}
+	}
+}
+
+// gate checks a feature gate.
+func (s *settingsCheck) gate(known *bundle.Settings, who, at, name string, on bool) {
+	gate, found := known.Gates[name]
+	switch {
+	case !found && known.Partial:
+		s.warn(at, "the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the "+
+			"program will not start",
+			who, name)
+	case !found:
+		s.refuse(at, "Remove it: feature gates are deleted once their feature is stable or abandoned",
+			"%s has no feature gate %s and would not start", who, name)
+	case gate.Locked && on != gate.Default:
+		s.refuse(at, "Remove it",
+			"%s has the feature gate %s locked to %t and would not start", who, name, gate.Default)
+	case gate.Stage == "DEPRECATED":
+		s.warn(at, "the feature gate %s of %s is deprecated and may be removed in a later version", name, who)
+	}
+}
+
+// config checks the configuration file of a program.
+func (s *settingsCheck) config(program, field, kind string, config map[string]any) {
+	known, version := s.bundle.Settings("kubernetes")
+	if known == nil || known.Configurations[kind] == nil {
+		return
+	}
+	who := program + " " + version
+	s.fields(who, field, config, known.Configurations[kind])
+	gates, _ := config["featureGates"].(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(gates)) {
+		if on, ok := gates[name].(bool); ok {
+			s.gate(known, who, field+".featureGates."+name, name, on)
+		}
+	}
+}
+
+// fields checks the fields of a configuration recursively.
+func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields) {
+	switch value := value.(type) {
+	case []any:
+		for i, one := range value {
+			s.fields(who, fmt.Sprintf("%s[%d]", field, i), one, known)
+		}
+	case map[string]any:
+		for _, name := range slices.Sorted(maps.Keys(value)) {
+			at := field + "." + name
+			below, found := known[name]
+			if every, any := known["*"]; any {
+				below, found = every, true
+			}
+			switch {
+			case found:
+				s.fields(who, at, value[name], below)
+			case s.unchanged:
+				s.warn(at, "unknown field: %s ignores it", who)
+			default:
+				s.refuse(at, "Remove the field, or correct its name", "unknown field: %s would ignore it", who)
+			}
+		}
+	}
+}

@@ -1,0 +1,333 @@
+package alltest
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	client "github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+const StaticPolicy = "kubelet: {kubeReserved: {cpu: 500m}, config: {cpuManagerPolicy: static}}\n"
+
+// DefaultCheckpoints returns the checkpoints of a kubelet with default resource manager settings.
+func DefaultCheckpoints() facts.Checkpoints {
+	return facts.Checkpoints{CPU: facts.Checkpoint{Policy: "none"}, Memory: facts.Checkpoint{Policy: "None"},
+		Configured: checkpoint.ManagersOf()}
+}
+
+// EventsOn gives each listed host a running member of the etcd for Events, and configures the API servers to use that
+// etcd.
+func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
+	var members []facts.EtcdMember
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
+			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
+	}
+	for name, k := range is {
+		k.Manifests, k.Settings = maps.Clone(k.Manifests), maps.Clone(k.Settings)
+		if k.API {
+			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
+		}
+		if _, carries := addresses[name]; carries {
+			k.EventsFormed = true
+			k.Events = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-" + name, Quorum: true,
+				Members: members}
+			if k.Manifests == nil {
+				k.Manifests = map[string]string{}
+			}
+			k.Manifests["etcd-events.yaml"] = "registry.k8s.io/etcd:3.7.3-0"
+		}
+		is[name] = k
+	}
+}
+
+// ExternalEtcdFile returns a cluster file with two control planes, a worker and an external etcd. It also writes the
+// etcd credentials that the file refers to.
+func ExternalEtcdFile(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	ca, err := pki.NewCA("ours", pki.ECDSAP256, time.Hour, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := pki.NewKey(pki.ECDSAP256)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request, err := pki.NewRequest(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := pki.Sign(ca, pki.Request{CommonName: "api", Client: true, Algorithm: pki.ECDSAP256,
+		Validity: time.Hour}, request, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string][]byte{"ca.crt": ca.Certificate, "client.crt": certificate,
+		"client.key": key} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
+		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" + clustertest.WorkerFile +
+		strings.ReplaceAll(
+			"etcd: {external: {endpoints: ['https://10.0.0.41:2379', 'https://10.0.0.42:2379'], ca: DIR/ca.crt, "+
+				"certificate: DIR/client.crt, key: DIR/client.key}}\n", "DIR", dir)
+}
+
+// FreshKeys returns new key files for a cluster, by path.
+func FreshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
+	t.Helper()
+	keys, err := keyring.Generate(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+// Recorded is a cluster whose step order is recorded in testdata/order.
+type Recorded struct {
+	// Stage is the key rotation stage that all keys are in; the old keys are marked as distrusted. It is empty if there
+	// is no rotation.
+	Stage   rotation.Stage
+	File    string
+	Is      map[string]facts.Kubernetes
+	leaving []facts.Leaver
+}
+
+func (r Recorded) Input(t *testing.T) all.Input {
+	t.Helper()
+	w := InputFor(t, r.File, func(name string, f *facts.Host) {
+		f.Kubernetes = r.Is[name]
+		f.Docker.Bundled = f.Kubernetes.Runtime != ""
+		f.Ways.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
+		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0],
+			24)}}}
+	}, r.leaving...)
+	w.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8")}
+	if r.Stage != "" {
+		w.Keys = Rotating(w.Keys, r.Stage)
+	}
+	return w
+}
+
+// Topologies returns, by name, all test clusters whose step order is recorded in testdata/order.
+func Topologies(t *testing.T) map[string]Recorded {
+	t.Helper()
+	plane, worker := RunningHosts(t)
+	plane.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0",
+		"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+	plane.Settings = map[string]string{}
+	serves := plane
+	serves.Etcd, serves.Manifests = facts.Etcd{},
+		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+	// running returns the hosts of a running cluster whose etcd members have the given addresses.
+	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
+		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
+		WithEtcdMembers(is, members)
+		return is
+	}
+	beside := map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"}
+	apart := map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"}
+	leaver := func(name, role string, k facts.Kubernetes) facts.Leaver {
+		return facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{role}},
+			Host: &facts.Host{Kubernetes: k}}
+	}
+	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+	events := running(plane, beside)
+	EventsOn(events, map[string]string{"cp1": "10.0.0.11"})
+	alone := plane // a control plane without a Node object
+	alone.Joined = false
+	version := func(k facts.Kubernetes, v string) facts.Kubernetes {
+		k.Manifests = maps.Clone(k.Manifests)
+		k.Manifests["kube-apiserver.yaml"] = "registry.k8s.io/kube-apiserver:" + v
+		return k
+	}
+	older, olderServes := version(plane, "v1.37.0"), version(serves, "v1.37.0")
+	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
+	// API servers.
+	minor := func(api, as string) map[string]facts.Kubernetes {
+		is := running(version(plane, api), beside)
+		for name, k := range is {
+			if k.KubeletVersion = "v1.36.8"; strings.HasPrefix(name, "cp") {
+				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.17-0"
+				k.Settings = map[string]string{facts.Emulated: as}
+			}
+			is[name] = k
+		}
+		return is
+	}
+	oldKubelets, oldMembers := running(serves, apart), running(plane, beside)
+	for name, k := range oldKubelets {
+		k.KubeletVersion, k.Kubelet = "v1.36.8", len(k.Manifests) > 0
+		oldKubelets[name] = k
+	}
+	for name := range beside {
+		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
+	}
+	onDocker := running(plane, beside)
+	for name, k := range onDocker {
+		k.Runtime, k.Kubelet, k.KubeletVersion = v1alpha1.Docker, true, "v1.37.1"
+		onDocker[name] = k
+	}
+	halfChanged, changed := maps.Clone(onDocker), onDocker["cp1"]
+	changed.Runtime = v1alpha1.Containerd
+	halfChanged["cp1"] = changed
+	unpinned := running(plane, beside)
+	for name, k := range unpinned {
+		k.Kubelet, k.Checkpoints = true, DefaultCheckpoints()
+		if name == "w1" { // an earlier apply stopped this kubelet and removed its CPU checkpoint
+			k.Kubelet, k.Checkpoints.Down, k.Checkpoints.CPU = false, true, facts.Checkpoint{}
+		}
+		unpinned[name] = k
+	}
+	full := running(plane, beside)
+	for name := range beside {
+		k := full[name]
+		k.Etcd.Alarms, k.Etcd.Leader = []string{"NOSPACE"}, "id-cp1"
+		full[name] = k
+	}
+	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
+	return map[string]Recorded{
+		"one host": {
+			File: "- {name: cp1, address: 10.0.0.11, roles: [control-plane, worker]}\n"},
+		"3 control planes, 2 workers": {File: threeAndTwo},
+		"virtual IP on control planes": {File: threeAndTwo +
+			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
+		"DNS cache": {File: threeAndTwo + "addons: {nodeLocalDNS: {enabled: true}}\n"},
+		"virtual IP on load balancers": {File: threeAndTwo +
+			"- {name: lb1, address: 10.0.0.41, roles: [loadbalancer]}\n" +
+			"- {name: lb2, address: 10.0.0.42, roles: [loadbalancer]}\n" +
+			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
+		"dedicated etcd hosts": {File: clustertest.DedicatedEtcdFile},
+		"etcd for events on dedicated hosts": {File: clustertest.DedicatedEtcdFile +
+			"etcd: {events: {hosts: [e1, e2, e3]}}\n"},
+		"external etcd":                           {File: ExternalEtcdFile(t)},
+		"standalone control planes":               {File: clustertest.StandaloneFile},
+		"running, Docker gives way to containerd": {File: threeAndTwo, Is: onDocker},
+		"running, one host has left Docker":       {File: threeAndTwo, Is: halfChanged},
+		"running, nothing changes":                {File: threeAndTwo, Is: running(plane, beside)},
+		"running, CPU manager policy changes":     {File: threeAndTwo + StaticPolicy, Is: unpinned},
+		"running, etcd is full":                   {File: threeAndTwo, Is: full},
+		"running, hosts are added": {File: threeAndTwo + fourth +
+			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
+			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", Is: running(plane, beside)},
+		"running, hosts are replaced": {File: strings.ReplaceAll(strings.ReplaceAll(threeAndTwo,
+			"cp3, address: 10.0.0.13", "cp4, address: 10.0.0.14"), "w2, address: 10.0.0.22", "w3, address: 10.0.0.23"),
+			Is: running(plane, beside),
+			leaving: []facts.Leaver{leaver("cp3", "control-plane", running(plane, beside)["cp3"]),
+				leaver("w2", "worker", worker)}},
+		"running, a control plane becomes a worker": {File: strings.Replace(threeAndTwo,
+			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, Is: running(plane, beside)},
+		"running, etcd moves to dedicated hosts": {File: clustertest.DedicatedEtcdFile, Is: running(plane, beside)},
+		"running, etcd for events is added": {File: clustertest.DedicatedEtcdFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n",
+			Is: running(serves, apart)},
+		"running, etcd for events moves": {File: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
+			Is: events},
+		"running, control planes become nodes": {File: threeAndTwo, Is: running(alone, beside)},
+		"running, new keys are trusted": {File: clustertest.DedicatedEtcdFile, Is: running(serves, apart),
+			Stage: rotation.Trusting},
+		"running, keys were rotated": {File: threeAndTwo, Is: running(plane, beside),
+			Stage: rotation.Done},
+		"running, upgrade of etcd alone":                   {File: threeAndTwo, Is: oldMembers},
+		"running, upgrade of kubelets with dedicated etcd": {File: clustertest.DedicatedEtcdFile, Is: oldKubelets},
+		"running, upgrade to another patch": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
+			Is: running(older, beside)},
+		"running, upgrade to another minor 1": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
+			Is: minor("v1.36.8", "")},
+		"running, upgrade to another minor 2": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
+			Is: minor("v1.37.1", "1.36")},
+		"running, upgrade with dedicated etcd": {File: clustertest.DedicatedEtcdFile + "kubernetesVersion: v1.37.1\n",
+			Is: running(olderServes, apart)},
+	}
+}
+
+// Rotating returns the keys with all of them at the given rotation stage.
+func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
+	keys.Shared, keys.Certificates = maps.Clone(keys.Shared), maps.Clone(keys.Certificates)
+	keys.Urgent = true
+	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
+	for _, name := range rotation.Names() {
+		keys.State.Former[name.Path()] = []string{"sha256:old"}
+		keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
+			Since: map[rotation.Stage]time.Time{}}
+		if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
+			keys.Moves = append(keys.Moves, m)
+		}
+	}
+	return keys
+}
+
+// RunningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.
+func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
+	t.Helper()
+	keys := FreshKeys(t, clustertest.RingCluster(t, ""))
+	plane = clustertest.FactsWithKeys(keys).Kubernetes
+	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
+	plane.Etcd = facts.Etcd{Data: true, Log: true,
+		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
+	worker = clustertest.FactsWithKeys(map[string][]byte{credential.CACertificatePath("ca"): keys[credential.CACertificatePath("ca")]}).Kubernetes
+	worker.Joined = true
+	return plane, worker
+}
+
+// InputFor returns the Input for a cluster file, using a callback to set up the facts of each host.
+func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
+	t.Helper()
+	c := clustertest.LoadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
+	for i, h := range c.Hosts {
+		c.Hosts[i].InternalAddresses = []string{h.Address}
+		f := clustertest.Debian(h)
+		is(h.Name, &f)
+		w.Hosts[h.Name] = f
+	}
+	w.External = etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
+	w.External.Found = map[string]etcd.ExternalFound{}
+	for _, url := range c.Etcd.External.Endpoints {
+		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
+			client.Server{URL: url, Cluster: "c1"})}
+	}
+	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
+	return w
+}
+
+// WithEtcdMembers gives each listed host a running etcd member at the given address.
+func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
+	var members []facts.EtcdMember
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
+			PeerURLs: []string{"https://" + addresses[name] + ":2380"}})
+	}
+	for name := range addresses {
+		k := is[name]
+		k.Formed = true
+		k.Etcd = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-e1", Quorum: true, Members: members}
+		serves := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
+		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}
+		if k.API {
+			k.Manifests["kube-apiserver.yaml"] = serves
+		}
+		is[name] = k
+	}
+}

@@ -1,0 +1,2 @@
+// Package alltest provides inputs for tests that need the steps of a whole cluster.
+package alltest

@@ -1,0 +1,2 @@
+// Package all lists the components of a cluster, and collects their steps.
+package all

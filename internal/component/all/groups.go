@@ -1,0 +1,42 @@
+package all
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// Groups returns the host groups that limit how many hosts are disrupted at once.
+func Groups(c *cluster.Cluster) []plan.Group {
+	members := map[string][]string{}
+	for _, h := range c.Hosts {
+		g := cluster.GroupOf(h)
+		members[g] = append(members[g], h.Name)
+		if cluster.IsRegistry(h) && g != cluster.RegistryHosts {
+			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
+		}
+	}
+	for _, h := range c.EtcdHosts() {
+		members[cluster.MainMembers] = append(members[cluster.MainMembers], h.Name)
+	}
+	for _, h := range c.EventsEtcd().Hosts {
+		members[cluster.EventsMembers] = append(members[cluster.EventsMembers], h.Name)
+	}
+	var all []plan.Group
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		n := len(members[name])
+		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
+		switch name {
+		case cluster.Workers:
+			// Change a tenth of the workers at a time, the default in kOps and managed services. The first worker is
+			// changed alone, as a canary.
+			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
+		default:
+			g.MinHealthy = min(n/2+1, n-1)
+		}
+		all = append(all, g)
+	}
+	return all
+}

@@ -1,0 +1,20 @@
+package all
+
+import (
+	"slices"
+	"testing"
+)
+
+// A Kubewright cluster equals the one that kubeadm of the same version builds from the same input, except for the
+// differences in the table.
+func TestLikeKubeadm(t *testing.T) {
+	for _, r := range releases() {
+		t.Run(r.minor, func(t *testing.T) {
+			table := slices.DeleteFunc(deliberate(),
+				func(d difference) bool { return d.why == flexVolume && r.minor != "1.35" })
+			for _, wrong := range unexplained(leftByKubeadm(t, r), leftByKubewright(t, r), table) {
+				t.Error(wrong)
+			}
+		})
+	}
+}

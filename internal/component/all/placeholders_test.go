@@ -1,0 +1,45 @@
+package all
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// If a component stops early because of one host, its resources must not be removed from the hosts that it skipped.
+func TestNoCleanupAfterAnError(t *testing.T) {
+	w := alltest.Topologies(t)["running, nothing changes"].Input(t)
+	steps, _ := w.build(clustertest.Everything(), component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
+		return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}}, {StepID: plan.StepID{Host: "w2", Name: "a"}}},
+			[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
+	}}})
+	if got := clustertest.HostsOf(steps, "incomplete"); !slices.Equal(got, []string{"cp2", "cp3", "w1"}) {
+		t.Errorf("these hosts get no cleanup: %v", got)
+	}
+}
+
+// A prerequisite that depends on an unreachable host must not count as met.
+func TestUnreachableHostsWithholdGoals(t *testing.T) {
+	w := alltest.Topologies(t)["running, etcd for events is added"].Input(t)
+	delete(w.Hosts, "e1")
+	delete(w.Hosts, "e2")
+	steps, _ := Standard(clustertest.Everything())(w)
+	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp1 control plane" })]
+	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+		return c.Name == "quorum of etcd" && c.Needed() == 2
+	}) {
+		t.Errorf("the API server does not wait for two members: %+v", s.Requires)
+	}
+
+	w = alltest.Topologies(t)["running, etcd moves to dedicated hosts"].Input(t)
+	delete(w.Hosts, "cp3")
+	steps, _ = Standard(clustertest.Everything())(w)
+	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: "etcd member cp2 leaves"},
+		plan.StepID{Host: "cp3", Name: "unreachable"}) {
+		t.Error("a member is removed although an unreachable API server may still use it")
+	}
+}

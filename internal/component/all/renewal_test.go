@@ -1,0 +1,95 @@
+package all
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/host/renewal"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// renewing summarizes the certificate renewal setup in the steps of a host.
+type renewing struct {
+	renewal.Settings
+	certificates, programs int
+	signer                 bool
+}
+
+func renewingHosts(t *testing.T, more string, unreachable ...string) map[string]renewing {
+	t.Helper()
+	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: ring
+hosts:
+- {name: cp1, address: 10.0.0.11, roles: [control-plane]}
+- {name: w1, address: 10.0.0.21, roles: [worker]}
+`+more))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster.Cluster{Cluster: spec}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	for i, h := range c.Hosts {
+		c.Hosts[i].InternalAddresses = []string{h.Address}
+		if !slices.Contains(unreachable, h.Name) {
+			w.Hosts[h.Name] = clustertest.Debian(h)
+		}
+	}
+	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
+	steps, _ := Standard(clustertest.Everything())(w)
+	hosts := map[string]renewing{}
+	for _, s := range steps {
+		h := hosts[s.Host]
+		for _, r := range s.Resources {
+			h.signer = h.signer || r.ID().Name == "kubewright-signer.socket"
+			switch r := r.(type) {
+			case resource.Certified:
+				h.certificates++
+			case files.OwnProgram:
+				h.programs++
+			case files.File:
+				if r.Path == renewal.SettingsPath && json.Unmarshal(r.Content, &h.Settings) != nil {
+					t.Fatalf("the settings are %s", r.Content)
+				}
+			}
+		}
+		hosts[s.Host] = h
+	}
+	return hosts
+}
+
+const threeEtcdHosts = "- {name: \"e[1-3]\", address: \"10.0.0.[31-33]\", roles: [etcd]}\n"
+
+func TestEveryCertificateIsRenewed(t *testing.T) {
+	for more, askers := range map[string]int{"": 0, "backup: {disabled: true}\n": 0, threeEtcdHosts: 3,
+		threeEtcdHosts + "etcd: {events: {hosts: [e1, e2, e3]}}\n": 3} {
+		hosts := renewingHosts(t, more)
+		plane := hosts["cp1"]
+		if len(plane.Readers) != 3 || plane.Lock == nil || len(plane.Grants) != askers || plane.signer != (askers > 0) {
+			t.Errorf("%q: %d readers, lock %v, grants %v, signer %v", more, len(plane.Readers), plane.Lock,
+				plane.Grants, plane.signer)
+		}
+		for name, h := range hosts {
+			if len(h.Certificates) != h.certificates || h.programs != min(1, h.certificates) ||
+				name != "cp1" && len(plane.Grants[name]) != h.certificates {
+				t.Errorf("%q: %s renews %d of %d certificates, by %d programs and %d grants", more, name,
+					len(h.Certificates), h.certificates, h.programs, len(plane.Grants[name]))
+			}
+		}
+	}
+}
+
+func TestUnreachableEtcdHostKeepsItsGrants(t *testing.T) {
+	got, want := renewingHosts(t, threeEtcdHosts, "e2")["cp1"].Grants, renewingHosts(t, threeEtcdHosts)["cp1"].Grants
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the grants are %v; want %v", got, want)
+	}
+}

@@ -1,0 +1,125 @@
+package all
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/addon/dns"
+	"github.com/kubewright/kubewright/internal/component/addon/metricsserver"
+	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
+	"github.com/kubewright/kubewright/internal/component/approver"
+	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/component/kubeproxy"
+	"github.com/kubewright/kubewright/internal/component/leave"
+	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/monitoring"
+	"github.com/kubewright/kubewright/internal/component/mounts"
+	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/registry"
+	"github.com/kubewright/kubewright/internal/component/renewals"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/timesync"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+)
+
+// Standard returns all components of a cluster. Each component declares the prerequisites of its own steps.
+func Standard(b *bundle.Bundle) Components {
+	return func(w Input) ([]plan.Step, []plan.Finding) {
+		steps, problems := w.build(b, w.contents())
+		return plan.Wire(steps), problems
+	}
+}
+
+// contents lists the components of a cluster, in the order in which an administrator would install them manually. The
+// list is the same for every Input; only the components' steps differ.
+func (w Input) contents() component.List {
+	return component.List{
+		hostprep.Component(), timesync.Component(hostprep.Provides), mounts.Component(),
+		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
+		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
+		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),
+		registry.Component(), {Steps: clusterObjects}, {Steps: authority.ObjectSteps},
+		{Steps: node.Steps}, {Steps: removalSteps}, backups.Component(), approver.Component(),
+		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
+		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(), renewals.Component(),
+	}
+}
+
+// build returns the steps of the components, and the findings that block them or warn about them.
+func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
+	c, onTheWay := w.context(b)
+	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
+	var searched []plan.Finding
+	c.Hosts, searched = hostprep.KeepSearchDomains(c)
+	omitted := omissions{}
+	steps, problems := componentSteps(c, true, omitted)
+	keys := w.Keys
+	problems = slices.Concat(problems, searched, preflight.Guards(c, w.External), onTheWay,
+		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings)
+	if c.Executor == "" { // no control plane is reachable; the findings report that
+		for host := range c.Hosts {
+			omitted[host] = true
+		}
+		return append(steps, omitted.steps(c)...), problems
+	}
+	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
+	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
+	more, wrong := componentSteps(c, false, omitted)
+	authority.MarkWorkloads(c, more)
+	timers, failed := renewals.StepsAfter(c, more)
+	omitted.note(c, timers, failed)
+	steps = slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c))
+	return steps, slices.Concat(problems, wrong, failed)
+}
+
+// removalSteps returns the steps that remove departing hosts. Workers are removed in batches of a tenth of the
+// cluster's hosts.
+func removalSteps(c component.Context) ([]plan.Step, []plan.Finding) {
+	return leave.Steps(leave.Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
+}
+
+// clusterObjects returns the steps for the API objects from which kubeadm reads the configuration of other components.
+func clusterObjects(c component.Context) ([]plan.Step, []plan.Finding) {
+	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
+	configuration, err := kubelet.Configuration(c.Cluster)
+	if err != nil {
+		return nil, blocks(fmt.Errorf("cannot generate the kubelet configuration: %w", err))
+	}
+	own, err := programs(c.Cluster)
+	if err != nil {
+		return nil, blocks(err)
+	}
+	return clusterobjects.Steps(clusterobjects.Input{Context: c, Programs: own, KubeletConfig: []byte(configuration),
+		Left: notReset(c)})
+}
+
+// notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
+func notReset(c component.Context) []string {
+	var list []string
+	for name, h := range inventory.Merged(c.Hosts) {
+		if h.Left && c.Cluster.Host(name) == nil {
+			list = append(list, name)
+		}
+	}
+	for _, l := range c.Leaving {
+		if l.Host == nil {
+			list = append(list, l.Name)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// Declared returns the components for code that needs their health checks, ports and workloads, but no steps.
+func Declared() component.List { return Input{}.contents() }

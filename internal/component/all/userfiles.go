@@ -1,0 +1,72 @@
+package all
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// DropConflictingFiles removes user-supplied files at paths that Kubewright writes itself, and returns a blocking
+// finding for each. Host preparation has already checked its own paths.
+func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
+	users := map[string]bool{}
+	for _, f := range c.Files {
+		users[f.Path] = true
+	}
+	// Some user files are written in the step of the component that reads them. Unlike Kubewright's own files, they
+	// always have an owner.
+	ofUser := func(s plan.Step, r resource.Resource) bool {
+		f, ok := r.(files.File)
+		return ok && users[f.Path] && (s.Name == hostprep.Step || f.Owner != "")
+	}
+	type place struct{ host, path string }
+	ours := map[place]bool{}
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			if ofUser(s, r) {
+				continue
+			}
+			for _, path := range writtenPaths(r) {
+				ours[place{s.Host, path}] = true
+			}
+		}
+	}
+	var problems []plan.Finding
+	for i := range steps {
+		s := &steps[i]
+		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r resource.Resource) bool {
+			if !ofUser(*s, r) || !ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, agent.Dir+"/") {
+				return false
+			}
+			problems = append(problems,
+				plan.Finding{Host: s.Host,
+					Message: fmt.Sprintf("the cluster file puts a file at %s, a path that Kubewright manages",
+						r.ID().Name),
+					Remedy: "Remove it from \"files\"", Blocks: true})
+			return true
+		})
+	}
+	return steps, problems
+}
+
+// writtenPaths returns the paths that a resource writes.
+func writtenPaths(r resource.Resource) []string {
+	switch r := r.(type) {
+	case resource.Keeper:
+		return r.Keeps()
+	case files.Directory:
+		return []string{r.Path}
+	case files.Block:
+		return []string{r.Path}
+	case files.Identity:
+		return []string{files.IdentityPath}
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// WithAPI calls the given function for the first control plane whose API server is ready. If the connection to that
+// host is lost, it tries the next control plane.
+func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, from v1alpha1.Host,
+	api kubeapi.API) error) error {
+	hosts, missing := s.Facts()
+	c := inventory.WithInternalAddresses(s.o.Cluster, hosts)
+	var failed []error
+	for _, h := range ReadyControlPlanes(c, hosts) {
+		client, err := s.fleet.Connected(ctx, h.Name)
+		if err == nil {
+			err = do(client, h, kubeapi.API{Servers: c.APIServers(h.Name)})
+		}
+		if err == nil {
+			return nil
+		}
+		failed = append(failed, fmt.Errorf("%s: %w", h.Name, err))
+		if _, lost := errors.AsType[*agent.LostError](err); !lost {
+			break // another host would get the same answer
+		}
+	}
+	if len(failed) > 0 {
+		return errors.Join(failed...)
+	}
+	return &kube.UnreachableError{Reasons: NotReadyReasons(c, hosts, missing)}
+}
+
+// Nodes returns the Node objects, sorted by name. It takes no locks.
+func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
+	var nodes []kubeapi.NodeFound
+	err := s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+		report := kubeapi.NodesReport{API: api}
+		found, err := client.Look(ctx, []resource.Report{report})
+		if err != nil {
+			return err
+		}
+		if why := found.Get(report.ID(), &nodes); why != "" {
+			return errors.New(why)
+		}
+		return nil
+	})
+	return nodes, err
+}
+
+// QueryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
+func (s *Session) QueryPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
+	err = s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+		report := kubeapi.PodTargetsReport{API: api}
+		found, err := client.Look(ctx, []resource.Report{report})
+		if err != nil {
+			return err
+		}
+		if why := found.Get(report.ID(), &targets); why != "" {
+			return errors.New(why)
+		}
+		return nil
+	})
+	return targets, err
+}
+
+// ReadyControlPlanes returns the control planes whose API servers are ready.
+func ReadyControlPlanes(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
+	var list []v1alpha1.Host
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if hosts[h.Name].Kubernetes.API {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// NotReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.
+func NotReadyReasons(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
+	var reasons []string
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		why := "the API server is not ready (/readyz)"
+		if _, answered := hosts[h.Name]; !answered {
+			why = "the host is unreachable: " + strings.TrimPrefix(missing[h.Name], h.Name+": ")
+		} else if hosts[h.Name].Kubernetes.Manifests["kube-apiserver.yaml"] == "" {
+			why = "no API server is installed"
+		}
+		reasons = append(reasons, h.Name+": "+why)
+	}
+	return reasons
+}

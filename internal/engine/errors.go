@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// IncompleteError reports that a run ended before the cluster reached the desired state.
+type IncompleteError struct {
+	Plan   *plan.Plan
+	Result run.Result
+	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
+	WayBack bool
+}
+
+func (e *IncompleteError) Error() string {
+	var lines []string
+	for _, name := range e.Plan.Hosts {
+		if why, ok := e.Plan.Missing[name]; ok {
+			if !strings.HasPrefix(why, name) {
+				why = name + ": " + why
+			}
+			lines = append(lines, why)
+		}
+	}
+	for _, p := range e.Plan.Problems {
+		if p.Blocks {
+			lines = append(lines, p.String())
+		}
+	}
+	for _, f := range e.Result.Failed {
+		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+	}
+	lines = append(lines, describeSkipped(e.Result.Skipped)...)
+	if len(lines) == 0 {
+		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
+	}
+	const most = 20
+	if more := len(lines) - most; more > 0 {
+		lines = append(lines[:most], fmt.Sprintf("and %d more", more))
+	}
+	return "the run did not complete:\n  " + strings.Join(lines, "\n  ")
+}
+
+// describeSkipped returns one line for each reason why steps were skipped.
+func describeSkipped(all []run.Failure) []string {
+	var reasons []string
+	steps := map[string][]string{}
+	for _, f := range all {
+		why := f.Err.Error()
+		if steps[why] == nil {
+			reasons = append(reasons, why)
+		}
+		steps[why] = append(steps[why], f.Step.Display())
+	}
+	for i, why := range reasons {
+		names := steps[why]
+		const most = 10
+		if more := len(names) - most; more > 0 {
+			names = append(names[:most], fmt.Sprintf("and %d more", more))
+		}
+		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
+	}
+	return reasons
+}
+
+// ErrDeclined is returned when the user declines a plan.
+var ErrDeclined = errors.New("nothing was changed")
+
+// ErrInterrupted is returned when a run was interrupted, after the work in progress has finished.
+var ErrInterrupted = errors.New(
+	"interrupted: the running steps finished and the rest were not started; run the command again to continue")
+
+// partialError returns the error of a partial round that ran, or nil if all its steps succeeded.
+func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error {
+	var all []error
+	for _, f := range refused {
+		all = append(all, f.Err)
+	}
+	for _, f := range result.Failed {
+		all = append(all, onHost(f.Step.Host, f.Err))
+	}
+	switch {
+	case len(result.Failed) > 0:
+	case len(result.Skipped) > 0:
+		f := result.Skipped[0]
+		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+	case result.Done < countWork(p): // a finding blocked some steps
+		all = append(all, &IncompleteError{Plan: p, Result: result})
+	}
+	return errors.Join(all...)
+}
+
+// onHost returns the error with the host's name in front, unless it already starts with it.
+func onHost(host string, err error) error {
+	if strings.HasPrefix(err.Error(), host+": ") {
+		return err
+	}
+	return fmt.Errorf("%s: %w", host, err)
+}

@@ -1,0 +1,68 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// externalTime is the time limit for a control plane to query the external etcd. All members are queried in parallel.
+const externalTime = 10 * time.Second
+
+// queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
+// to it. Queries that fail are returned as findings.
+func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcomponent.External, []plan.Finding, error) {
+	x := etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
+	if !w.Cluster.Etcd.External.Wanted() {
+		return x, nil, nil
+	}
+	x.Found = map[string]etcdcomponent.ExternalFound{}
+	var mu sync.Mutex
+	var failed []plan.Finding
+	err := s.fleet.Each(ctx, func(name string) {
+		h := w.Cluster.Host(name)
+		if _, answered := w.Hosts[name]; !answered || h == nil || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			return
+		}
+		limited, cancel := context.WithTimeout(ctx, externalTime)
+		defer cancel()
+		client, err := s.fleet.Connected(limited, name)
+		if err != nil {
+			return // the host's own steps report the error
+		}
+		file, machine := etcdcomponent.ExternalQuestions(w.Cluster, x.Hosts, name)
+		reports := []resource.Report{file}
+		if machine != nil {
+			reports = append(reports, *machine)
+		}
+		said, err := client.Look(limited, reports)
+		var found etcdcomponent.ExternalFound
+		if err == nil {
+			if why := said.Get(file.ID(), &found.File); why != "" {
+				err = errors.New(why)
+			}
+			if machine != nil {
+				// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
+				_ = said.Get(machine.ID(), &found.Machine)
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			failed = append(failed, plan.Finding{Host: name, Blocks: true,
+				Message: "cannot query the external etcd: " + err.Error(),
+				Remedy:  "Run the command again; if it still fails, run \"kubewright doctor\""})
+			return
+		}
+		x.Found[name] = found
+	})
+	return x, failed, err
+}

@@ -1,0 +1,248 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// maxRounds limits how often one operation is planned and run. Operations that need many rounds make progress in each.
+const maxRounds = 70
+
+// Loop runs operations. It is the only code that runs steps, so its safety rules hold for every operation.
+type Loop struct {
+	Target Target
+	Events event.Sink
+	// Force overrides the blocking findings that warn of a loss, as far as they appear in an operation's first plan.
+	Force bool
+	// Steps holds further options for running steps. The zero value is valid.
+	Steps run.Options
+	Hooks
+}
+
+// progress holds what the loop remembers between the rounds of a run.
+type progress struct {
+	confirmed bool
+	// stale is true if steps have run since the facts were gathered.
+	stale  bool
+	failed []plan.StepID
+	// latest is the round that was planned last.
+	latest plannedRound
+
+	// The remaining fields start afresh with each operation.
+
+	// agreed holds the losses that --force overrode in the first plan. It is nil until that plan is confirmed.
+	agreed    map[string]bool
+	announced plan.Announcement
+	result    run.Result
+	changed   map[string]bool
+}
+
+// Run plans and runs an operation, and those that follow it, until they are finished. It returns the last snapshot. If
+// ctx is canceled, the steps in progress on the hosts are completed.
+func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
+	var at progress
+	var failures []error
+	for op != nil {
+		err := l.finish(ctx, op, &at)
+		r := at.latest.Round
+		if failure, ok := errors.AsType[roundError](err); ok {
+			if err = r.explain(failure.error); r.KeepGoing {
+				failures, err = append(failures, err), nil
+			}
+		}
+		if err != nil {
+			if len(failures) > 0 && !errors.Is(err, ErrInterrupted) {
+				err = errors.Join(append(failures, err)...)
+			}
+			return at.latest.Snapshot, err
+		}
+		if r.Irreversible {
+			ctx = context.WithoutCancel(ctx)
+		}
+		op = r.Then
+	}
+	return at.latest.Snapshot, errors.Join(failures...)
+}
+
+// roundError marks the failure of a partial round, as opposed to an interrupt or a refusal to go on.
+type roundError struct{ error }
+
+func (e roundError) Unwrap() error { return e.error }
+
+func (r Round) explain(err error) error {
+	if r.Explain == nil {
+		return err
+	}
+	return r.Explain(err)
+}
+
+// finish plans and runs the rounds of one operation.
+func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
+	at.agreed, at.result, at.changed = nil, run.Result{}, map[string]bool{}
+	for round := 1; round <= maxRounds; round++ {
+		if at.stale {
+			if err := l.Target.Refresh(ctx); err != nil {
+				return err
+			}
+			at.stale = false
+		}
+		if err := l.plan(ctx, op, at); err != nil {
+			return err
+		}
+		if err := l.admit(at); err != nil {
+			return err
+		}
+		if at.latest.Complete == nil {
+			err := l.runPartial(ctx, at)
+			if _, failed := errors.AsType[roundError](err); !failed || round > at.latest.Retries {
+				return err
+			}
+		} else if finished, err := l.runComplete(ctx, op, at); finished || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf(
+		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
+}
+
+// admit asks for confirmation of the first plan of a run, and rejects a later plan of an operation that is more
+// destructive than its first.
+func (l Loop) admit(at *progress) error {
+	p := at.latest.plan
+	if !at.confirmed && l.Confirm != nil {
+		if err := l.Confirm(p); err != nil {
+			return err
+		}
+	}
+	at.confirmed = true
+	if at.agreed == nil {
+		at.agreed, at.announced = map[string]bool{}, p.Announcement()
+		for _, q := range p.Overridden() {
+			at.agreed[q.Loss] = true
+		}
+	}
+	if surprises := at.announced.Exceeded(p); len(surprises) > 0 {
+		p.Problems = append(p.Problems, surprises...)
+		return &IncompleteError{Plan: p, Result: at.result}
+	}
+	return nil
+}
+
+// runPartial runs the latest round, which is partial, once.
+func (l Loop) runPartial(ctx context.Context, at *progress) error {
+	p, refused := at.latest.plan, at.latest.Refused
+	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
+		return nil
+	}
+	l.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
+	for _, f := range refused {
+		l.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
+		l.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})
+	}
+	if err := l.runSteps(ctx, at); err != nil {
+		return err
+	}
+	for _, f := range slices.Concat(refused, at.result.Failed, at.result.Skipped) {
+		at.failed = append(at.failed, f.Step)
+	}
+	if err := partialError(p, at.result, refused); err != nil {
+		return roundError{err}
+	}
+	return nil
+}
+
+// runComplete runs the latest round, which is complete, and reports whether the operation is finished.
+func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (finished bool, err error) {
+	p, c := at.latest.plan, at.latest.Complete
+	for i := range p.Steps {
+		if p.Steps[i].Work() {
+			at.changed[p.Steps[i].Host] = true
+		}
+	}
+	settled := p.Empty() || onlyLastLeft(p, c.Last)
+	if settled && l.Verify != nil { // verify before the last steps record success
+		if err := l.Verify(ctx, at.changed, at.latest.canRollBack); err != nil {
+			return false, err
+		}
+	}
+	work := countWork(p)
+	if work == 0 {
+		return true, l.nothingLeft(at)
+	}
+	l.event(event.Event{Kind: event.RoundStarted, Total: work})
+	if err := l.runSteps(ctx, at); err != nil {
+		return false, err
+	}
+	if at.result.Done == 0 || hasPermanentFailure(at.result) && !(c.Urgent && l.rotationAdvanced(ctx, op, at)) {
+		return false, &IncompleteError{p, at.result, at.latest.canRollBack}
+	}
+	if settled { // the last steps change nothing else, so there is no need to plan again
+		p.Steps = withoutStep(p.Steps, c.Last)
+		return true, l.nothingLeft(at)
+	}
+	return false, nil
+}
+
+// runSteps runs the latest plan.
+func (l Loop) runSteps(ctx context.Context, at *progress) (err error) {
+	o := l.Steps
+	o.Host, o.Events, o.Interrupt, o.Broken = l.Target.Host, l.Events, ctx.Done(), at.result.Broken
+	at.stale = true
+	at.result, err = run.Run(context.WithoutCancel(ctx), at.latest.plan, o)
+	if err == nil && at.result.Interrupted {
+		return ErrInterrupted
+	}
+	return err
+}
+
+// rotationAdvanced reports whether the steps that just ran advanced a key rotation by a stage.
+func (l Loop) rotationAdvanced(ctx context.Context, op Operation, at *progress) bool {
+	if l.Target.Refresh(ctx) != nil {
+		return false
+	}
+	needs := op.Needs()
+	needs.Keys, needs.Preflight = false, nil
+	now, err := l.Target.Snapshot(ctx, needs)
+	before, _ := keyring.State(at.latest.Cluster, at.latest.Hosts)
+	after, _ := keyring.State(at.latest.Cluster, now.Hosts)
+	return err == nil && after.Serial > before.Serial
+}
+
+// nothingLeft returns the result of an operation whose latest plan has no work.
+func (l Loop) nothingLeft(at *progress) error {
+	p := at.latest.plan
+	for _, q := range p.Problems {
+		if q.Kind == plan.KindRotation {
+			l.event(event.Event{Kind: event.Note, Message: q.String()})
+		}
+	}
+	if p.Empty() {
+		return nil
+	}
+	return &IncompleteError{p, at.result, at.latest.canRollBack}
+}
+
+func (l Loop) event(v event.Event) {
+	v.Time = time.Now()
+	l.Events(v)
+}
+
+// hasPermanentFailure reports whether a step failed in a way that planning and running again would only repeat. Some
+// failures are temporary: another host can take over the cluster-wide steps of a lost host, and repairs just made may
+// allow a disruption that was refused as unsafe.
+func hasPermanentFailure(r run.Result) bool {
+	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
+		_, lost := errors.AsType[*agent.LostError](f.Err)
+		return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
+			!errors.Is(f.Err, run.ErrUnsafe)
+	})
+}

@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// An Operation computes the next round of steps from what was observed. Its methods have no side effects, so an
+// interrupted operation resumes when it is run again.
+type Operation interface {
+	// Needs states what the snapshot must contain.
+	Needs() Needs
+	// Next returns the steps to run. An error ends the operation.
+	Next(Snapshot) (Round, error)
+}
+
+// Round holds the steps that an operation wants to run next.
+type Round struct {
+	Steps    []plan.Step
+	Groups   []plan.Group
+	Findings []plan.Finding
+	// Then is the operation that follows once this one has finished, or nil.
+	Then Operation
+
+	// Complete is set if the steps describe everything that belongs on their hosts. Only then are orphaned resources
+	// removed. The loop repeats a complete round until no changes remain, and runs a partial round until it has
+	// succeeded once.
+	Complete *Complete
+
+	// The remaining fields apply to partial rounds.
+
+	// Refused lists the steps that must not run, and why. They count as failed.
+	Refused []run.Failure
+	// Retries is how many times the round is planned and run again after a failure.
+	Retries int
+	// KeepGoing continues with Then even if the round fails. The run still ends with the error.
+	KeepGoing bool
+	// Irreversible makes the loop ignore interrupts once this round has succeeded.
+	Irreversible bool
+	// Explain, if not nil, adds consequences and advice to the error of a failed round.
+	Explain func(error) error
+}
+
+// Complete holds the settings of a round that describes the whole cluster.
+type Complete struct {
+	// Hosts lists the hosts that the round covers, in display order.
+	Hosts []string
+	// Last names the steps that record success. They run only when all other work is done and Hooks.Verify passes.
+	Last string
+	// Reversible is true if applying what the Last steps recorded earlier rolls the change back.
+	Reversible bool
+	// Only, if not empty, names the only steps that may run in this round.
+	Only string
+	// Urgent continues the run despite failed steps, as long as each round advances a key rotation.
+	Urgent bool
+}
+
+// Hooks holds the optional callbacks of a run.
+type Hooks struct {
+	// Confirm receives the first plan before anything changes. An error ends the run.
+	Confirm func(*plan.Plan) error
+	// Verify is called when a complete round has no changes left, with the hosts that the operation changed. An error
+	// fails the run. canRollBack is true if an earlier healthy state is on record and can be applied.
+	Verify func(ctx context.Context, changed map[string]bool, canRollBack bool) error
+}
+
+// Target is the cluster that a loop acts on. Session implements it for real hosts.
+type Target interface {
+	// Snapshot returns the observed state, based on the facts that were gathered last.
+	Snapshot(context.Context, Needs) (Snapshot, error)
+	// Refresh gathers the facts of all hosts again.
+	Refresh(context.Context) error
+	// Observe calls report once for each of the hosts, possibly concurrently, with the state of the steps' resources.
+	Observe(ctx context.Context, steps []plan.Step, hosts []string,
+		report func(host string, o plan.Observation, err error)) error
+	// Host returns a connected and locked host on which steps can run.
+	Host(ctx context.Context, name string) (run.Host, error)
+}

@@ -1,0 +1,189 @@
+// Package engine runs operations on a cluster. A session connects to the hosts and takes a snapshot of what they
+// report. An operation, which is a pure function, turns the snapshot into a round of steps. One loop compares the steps
+// with the hosts, runs those that have changes, and repeats this until the operation is finished.
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// Options configures a session.
+type Options struct {
+	Cluster *cluster.Cluster
+	// Connect starts the agent on a host.
+	Connect fleet.Connect
+	// Blobs provides the content that hosts need in addition to the files in steps.
+	Blobs agent.Blobs
+	// Events receives progress events.
+	Events event.Sink
+	// Holder identifies the owner of the host locks. Holder.Run is the ID of this run.
+	Holder agent.Holder
+	// LockTimeout limits the wait for another run that holds the locks. If it is 0, the session waits until the context
+	// is done.
+	LockTimeout time.Duration
+	// LockFirst indicates that Session.Lock is the first call on the session. Opening the session then skips gathering
+	// facts, because Lock gathers them.
+	LockFirst bool
+	// Force overrides the blocking findings that warn of a loss, such as deleted data. A run overrides only the
+	// findings in the plan that the user confirmed.
+	Force bool
+	// Run holds further options for running plans. The zero value is valid.
+	Run run.Options
+}
+
+// Session holds the connections to a set of hosts, their facts and, once taken, their locks.
+type Session struct {
+	o     Options
+	file  *cluster.Cluster // the cluster file as read; Options.Cluster omits machines being renamed
+	fleet *fleet.Fleet
+	blobs *fleet.Blobs
+	keys  *keyring.Keyring
+	fresh string // the ID to use for a new cluster
+	// The left field holds the hosts to remove because they are no longer in the cluster file, by name.
+	left map[string]facts.InventoryHost
+	// renamed holds the machines that are being removed under their old names, keyed by their new names.
+	renamed map[string]facts.InventoryHost
+	// former holds the connected hosts that are not in the cluster file, by name. It includes the hosts in left.
+	former map[string]facts.InventoryHost
+}
+
+// Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
+func Open(ctx context.Context, o Options) (*Session, error) {
+	id, err := NewID()
+	if err != nil {
+		return nil, err
+	}
+	s := &Session{o: o, file: o.Cluster, blobs: fleet.NewBlobs(o.Blobs), fresh: id}
+	s.keys = keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
+		return s.fleet.Shared(ctx, host)
+	})
+	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
+	begin := s.fleet.GatherFacts
+	if o.LockFirst {
+		begin = s.fleet.ConnectAll
+	}
+	if err := begin(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// NewID returns a random identifier.
+func NewID() (string, error) {
+	id := make([]byte, 16)
+	_, err := rand.Read(id)
+	return hex.EncodeToString(id), err
+}
+
+// Close ends the session on all hosts, which releases the locks.
+func (s *Session) Close() { s.fleet.Close() }
+
+// Cluster returns the desired state, without machines that are being renamed.
+func (s *Session) Cluster() *cluster.Cluster { return s.o.Cluster }
+
+// Holder identifies this run to the hosts.
+func (s *Session) Holder() agent.Holder { return s.o.Holder }
+
+// Fleet returns the connections to the hosts, for requests that are not steps.
+func (s *Session) Fleet() *fleet.Fleet { return s.fleet }
+
+// Keyring returns the keys that hosts may request during this session.
+func (s *Session) Keyring() *keyring.Keyring { return s.keys }
+
+// OfferFile lets hosts download a file from the workstation by its digest.
+func (s *Session) OfferFile(digest, path string) { s.blobs.AddFile(digest, path) }
+
+// Facts returns the facts of the reachable hosts, and the reason why each of the others is unreachable.
+func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]string) {
+	hosts, missing = s.fleet.Facts()
+	return s.credible(hosts), missing
+}
+
+// Refresh gathers the facts of all hosts again.
+func (s *Session) Refresh(ctx context.Context) error { return s.fleet.GatherFacts(ctx) }
+
+// Observe reports the state of the steps' resources on the given hosts, concurrently. From then on, each host may
+// request the files, certificates and secrets of its steps.
+func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string,
+	report func(host string, o plan.Observation, err error)) error {
+	s.blobs.AddSteps(steps)
+	s.keys.Authorize(steps)
+	byHost, wanted := stepsByHost(steps), map[string]bool{}
+	for _, name := range hosts {
+		wanted[name] = true
+	}
+	return s.fleet.Each(ctx, func(name string) {
+		if !wanted[name] {
+			return
+		}
+		var o plan.Observation
+		client, err := s.fleet.Connected(ctx, name)
+		if err == nil {
+			o, err = client.Observe(ctx, byHost[name])
+		}
+		report(name, o, err)
+	})
+}
+
+// Host returns a connected and locked host on which steps can run.
+func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
+	return s.fleet.LockedHost(ctx, name)
+}
+
+// Plan returns the plan of an operation's first round. It takes no locks and changes nothing.
+func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
+	return Loop{Target: s, Force: s.o.Force}.Plan(ctx, op)
+}
+
+// Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
+func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
+	return Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks}.Run(ctx, op)
+}
+
+// Lock takes the locks of a majority of the control-plane and etcd hosts. If another run holds them, Lock reports this
+// and waits for at most Options.LockTimeout. It then gathers facts, because that run may have changed the hosts.
+func (s *Session) Lock(ctx context.Context) error {
+	return s.LockMajority(ctx, s.o.Cluster.CoreHosts())
+}
+
+// LockMajority is like Lock, but needs a majority of the given hosts.
+func (s *Session) LockMajority(ctx context.Context, hosts []v1alpha1.Host) error {
+	if err := s.fleet.LockMajority(ctx, hosts, s.o.Holder, s.o.LockTimeout); err != nil {
+		return err
+	}
+	return s.Refresh(ctx)
+}
+
+// FinalError returns the error that a run ends with. It replaces an error caused by an interrupt with ErrInterrupted.
+func (s *Session) FinalError(ctx context.Context, err error) error {
+	_, incomplete := errors.AsType[*IncompleteError](err)
+	if err == nil || ctx.Err() == nil || incomplete || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrDeclined) {
+		return err
+	}
+	s.fleet.Event(event.Event{Kind: event.RunInterrupted, Message: run.InterruptedMessage})
+	return ErrInterrupted
+}
+
+// NewRunID returns an identifier for a run. Identifiers sort by time.
+func NewRunID(now time.Time) (string, error) {
+	b := make([]byte, 3)
+	if _, err := rand.Read(b); err != nil {
+		return "", err
+	}
+	return now.UTC().Format("20060102-150405") + "-" + hex.EncodeToString(b), nil
+}

@@ -1,0 +1,257 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+// Outcome is the result of a check.
+type Outcome string
+
+// The outcomes of a check. NotChecked means that the result could not be determined.
+const (
+	Pass       Outcome = "pass"
+	Warn       Outcome = "warn"
+	Fail       Outcome = "fail"
+	NotChecked Outcome = "unknown"
+)
+
+// Check is the result of one preflight check. Its JSON fields are stable; new ones may be added.
+type Check struct {
+	// Name identifies the check, for example "disk latency".
+	Name string `json:"name"`
+	// The embedded Finding has no severity, because the Outcome field replaces it. Its message is empty if the check
+	// passed.
+	plan.Finding
+	Outcome Outcome `json:"outcome"`
+	// Value is the measurement with its unit, for example "99 % of syncs take 1.2 ms or less".
+	Value string `json:"value,omitempty"`
+	// Worse is a score that ranks results of the same check: higher is worse. When hosts are summarized, the value of
+	// the worst host is shown. It is 0 for checks without a numeric measurement.
+	Worse float64 `json:"worse,omitempty"`
+}
+
+// Measured reports whether the check has a numeric measurement that can differ between hosts.
+func (c Check) Measured() bool { return c.Worse != 0 }
+
+// Checks holds the results of all preflight checks.
+type Checks struct {
+	// Cluster is the name of the cluster.
+	Cluster string    `json:"cluster"`
+	Time    time.Time `json:"time"`
+	// Ready is true if no check failed or is unknown. Warnings do not count.
+	Ready bool `json:"ready"`
+	// Checks is sorted by check in display order, then by host in the order of the cluster file.
+	Checks []Check `json:"checks"`
+}
+
+// Worst returns the check with the worst measurement.
+func Worst(list []Check) Check {
+	return slices.MaxFunc(list, func(a, b Check) int {
+		switch {
+		case a.Worse < b.Worse:
+			return -1
+		case a.Worse > b.Worse:
+			return 1
+		}
+		return 0
+	})
+}
+
+// surveyResult holds the data collected for preflight checks. A failed measurement has the zero value, and its error is
+// stored with the host's reports (resource.Found.Failed).
+type surveyResult struct {
+	all     component.List
+	cluster *cluster.Cluster
+	now     time.Time
+	hosts   map[string]facts.Host
+	missing map[string]string         // why each unreachable host could not be reached
+	found   map[string]resource.Found // reports, by host
+	lost    map[string]string         // errors of hosts that failed after they had connected
+	plan    *plan.Plan                // nil if planning was not possible
+	noPlan  string                    // the reason why no plan could be computed
+	nodes   int                       // number of nodes in the cluster
+	names   map[netip.Addr]string     // host names by address; built on first use
+}
+
+// Parameters of the measurements.
+const (
+	// surveyTime is the time limit for all measurements on a host.
+	surveyTime      = 60 * time.Second
+	syncTime        = 3 * time.Second
+	runningSyncTime = time.Second
+	dnsProbeTime    = 3 * time.Second
+	arpTime         = 2 * time.Second
+	// dnsProbeName is the name used to test DNS servers. A server with internet access can resolve it, and any other
+	// server can still respond with an error.
+	dnsProbeName = "kubernetes.io."
+	// maxPaths limits how many other hosts each host sends test packets to: the control planes, then the next hosts in
+	// the cluster file. Testing all pairs among thousands of hosts would flood the network.
+	maxPaths = 8
+)
+
+// diskSpaceDirs returns the directories that node software writes to, which can be separate file systems. The first
+// directory that exists is on the file system that the kubelet monitors.
+func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
+	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.RuntimeOf(h).Root}
+	for _, e := range v.cluster.EtcdClusters() {
+		dirs = append(dirs, e.DataDir)
+	}
+	return append(dirs, "/var/log")
+}
+
+// RunChecks runs all preflight checks. It takes no locks and changes nothing. It also plans the apply operation, unless
+// noPlan gives a reason why that is impossible.
+func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Checks, error) {
+	v, err := survey(ctx, s, apply, noPlan)
+	if err != nil {
+		return Checks{}, err
+	}
+	return v.checks(), ctx.Err()
+}
+
+// survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
+func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string,
+	extra ...resource.Report) (surveyResult, error) {
+	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
+	v.hosts, v.missing = s.Facts()
+	v.cluster, v.all = inventory.WithInternalAddresses(s.Cluster(), v.hosts), all.Declared()
+	s.Fleet().Event(event.Event{Kind: event.Note,
+		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
+	var mu sync.Mutex
+	err := s.Fleet().Each(ctx, func(name string) {
+		h := v.cluster.Host(name)
+		if _, answered := v.hosts[name]; !answered || h == nil {
+			return
+		}
+		limited, cancel := context.WithTimeout(ctx, surveyTime)
+		defer cancel()
+		client, err := s.Fleet().Connected(limited, h.Name)
+		var found resource.Found
+		if err == nil {
+			found, err = client.Look(limited, append(v.measurements(*h), extra...))
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		v.found[h.Name] = found
+		if err != nil {
+			v.lost[h.Name] = err.Error()
+		}
+	})
+	if err != nil || noPlan != "" {
+		return v, err
+	}
+	// Compute the plan after the measurements, because both use the disk.
+	p, err := s.Plan(ctx, apply)
+	if ctx.Err() != nil {
+		return v, ctx.Err()
+	}
+	if err != nil {
+		v.noPlan = err.Error()
+	}
+	v.plan = p
+	return v, nil
+}
+
+// measurements returns the measurements to run on a host.
+func (v *surveyResult) measurements(h v1alpha1.Host) []resource.Report {
+	reports := []resource.Report{
+		kernel.RoomReport{Dirs: v.diskSpaceDirs(h)}, kernel.ListenersReport{},
+		kernel.NameServersReport{Servers: v.hosts[h.Name].NameServers, Name: dnsProbeName, Limit: dnsProbeTime},
+		kernel.PathsReport{To: v.pathTargets(h)},
+		kernel.ConflictsReport{Own: append(addressesOf(h), v.unclaimedVIP(h)...),
+			Wait: arpTime},
+	}
+	for _, s := range v.syncs(h) {
+		reports = append(reports, s)
+	}
+	return reports
+}
+
+// syncs returns the disk latency measurements for a host's etcd members. They are shorter in a running cluster, where
+// etcd needs the disk.
+func (v *surveyResult) syncs(h v1alpha1.Host) []kernel.SyncReport {
+	limit := syncTime
+	for _, f := range v.hosts {
+		if f.Kubernetes.Formed {
+			limit = runningSyncTime
+		}
+	}
+	var list []kernel.SyncReport
+	for _, e := range v.cluster.EtcdClusters() {
+		if e.HasHost(h.Name) {
+			list = append(list, kernel.SyncReport{Dir: e.DataDir, Limit: limit})
+		}
+	}
+	return list
+}
+
+func addressesOf(h v1alpha1.Host) []netip.Addr {
+	var list []netip.Addr
+	for _, s := range h.InternalAddresses {
+		if a, err := netip.ParseAddr(s); err == nil {
+			list = append(list, a.Unmap())
+		}
+	}
+	return list
+}
+
+// unclaimedVIP returns the virtual IP (VIP) if h is a VRRP host and no host of the cluster holds the VIP. Any machine
+// that responds at that address then causes an address conflict.
+func (v *surveyResult) unclaimedVIP(h v1alpha1.Host) []netip.Addr {
+	a, err := netip.ParseAddr(v.cluster.Endpoint.Address)
+	held := func(f facts.Host) bool { return slices.Contains(f.Addresses, a.Unmap()) }
+	if err != nil || !v.cluster.HoldsVIP(h) || len(v.missing) > 0 ||
+		slices.ContainsFunc(slices.Collect(maps.Values(v.hosts)), held) {
+		return nil // another host, possibly an unreachable one, may hold the VIP
+	}
+	return []netip.Addr{a.Unmap()}
+}
+
+// pathTargets returns the addresses to which a host sends test packets.
+func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
+	all := v.cluster.Hosts
+	at := slices.IndexFunc(all, func(o v1alpha1.Host) bool { return o.Name == h.Name })
+	families := map[bool]bool{}
+	for _, a := range addressesOf(h) {
+		families[a.Is4()] = true
+	}
+	var to []netip.Addr
+	seen := map[string]bool{h.Name: true}
+	add := func(o *v1alpha1.Host) {
+		if _, answered := v.hosts[o.Name]; !answered || seen[o.Name] {
+			return
+		}
+		seen[o.Name] = true
+		for _, a := range addressesOf(*o) {
+			if families[a.Is4()] { // skip IP families in which this host has no address
+				to = append(to, a)
+			}
+		}
+	}
+	for i := range all {
+		if slices.Contains(all[i].Roles, v1alpha1.ControlPlane) && len(seen) <= maxPaths {
+			add(&all[i])
+		}
+	}
+	for i := 1; i < len(all) && len(seen) <= maxPaths; i++ {
+		add(&all[(at+i)%len(all)])
+	}
+	return to
+}

@@ -1,0 +1,503 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/timesync"
+	"github.com/kubewright/kubewright/internal/config/sizing"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+// Names of the checks. Diagnosis rules refer to checks by name.
+const (
+	checkReached   = "reached"
+	checkSystem    = "system"
+	checkPrepared  = "preparation"
+	checkPossible  = "possible"
+	checkClock     = "clock"
+	checkAddress   = "address"
+	checkPorts     = "ports"
+	checkDiskSize  = "disk size"
+	checkDisk      = "disk latency"
+	checkRoom      = "room"
+	checkNames     = "name servers"
+	checkPath      = "packet size"
+	checkProcessor = "processors"
+	checkMemory    = "memory"
+	checkPlan      = "plan"
+)
+
+// checks evaluates the measurements and returns the results of all preflight checks. It has no side effects.
+func (v *surveyResult) checks() Checks {
+	v.nodes = len(v.cluster.Nodes())
+	all := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
+	add := func(list ...Check) { all.Checks = append(all.Checks, list...) }
+	each := func(name string, of func(v1alpha1.Host, facts.Host) []Check) {
+		for _, h := range v.cluster.Hosts {
+			f, answered := v.hosts[h.Name]
+			if !answered {
+				continue
+			}
+			for _, c := range of(h, f) {
+				c.Name, c.Host = name, h.Name
+				add(c)
+			}
+		}
+	}
+	add(v.reachability()...)
+	each(checkSystem, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{system(f)} })
+	each(checkProcessor, v.processors)
+	each(checkMemory, v.memory)
+	each(checkRoom, v.diskSpace)
+	each(checkDiskSize, v.diskSize)
+	each(checkDisk, v.disk)
+	each(checkClock, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{clock(f)} })
+	each(checkNames, v.nameServers)
+	each(checkAddress, v.conflicts)
+	each(checkPath, v.paths)
+	each(checkPorts, v.ports)
+	add(v.planChecks()...)
+	all.Ready = !slices.ContainsFunc(all.Checks,
+		func(c Check) bool { return c.Outcome == Fail || c.Outcome == NotChecked })
+	return all
+}
+
+func pass(value string, worse float64) []Check {
+	return []Check{{Outcome: Pass, Value: value, Worse: worse}}
+}
+
+func warn(value string, worse float64, message, remedy string) []Check {
+	return []Check{{Outcome: Warn, Value: value, Worse: worse, Finding: plan.Finding{Message: message, Remedy: remedy}}}
+}
+
+func fail(value string, worse float64, message, remedy string) []Check {
+	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: plan.Finding{Message: message, Remedy: remedy}}}
+}
+
+func (v *surveyResult) reachability() []Check {
+	var list []Check
+	for _, h := range v.cluster.Hosts {
+		c := pass("SSH works and the agent runs as root", 0)
+		if why, missing := v.missing[h.Name]; missing {
+			c = fail("", 0, strings.TrimPrefix(why, h.Name+": "),
+				"Make the host reachable over SSH. Until then it is neither checked nor changed")
+		} else if why := v.lost[h.Name]; why != "" {
+			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
+		}
+		c[0].Name, c[0].Host = checkReached, h.Name
+		list = append(list, c...)
+	}
+	return list
+}
+
+func system(f facts.Host) Check {
+	return Check{Outcome: Pass, Value: fmt.Sprintf("%s, Linux %s, %s, systemd %d, cgroup v%d",
+		cmp.Or(f.OS.Name, "unknown distribution"), f.Kernel, f.Arch, f.Systemd, f.Cgroup)}
+}
+
+// recommendedSize returns the recommended resources for a host, given its roles and the size of the cluster. It
+// includes a disk only for hosts with an etcd member.
+func (v *surveyResult) recommendedSize(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
+	s, err := sizing.For(max(v.nodes, 1), 110)
+	if err != nil {
+		return m, false
+	}
+	plane, member := slices.Contains(h.Roles, v1alpha1.ControlPlane), v.cluster.HasAnyMember(h)
+	switch {
+	case plane && member:
+		return sizing.EtcdHost{Machine: s.ControlPlane, Disk: s.Etcd.Disk}, true
+	case plane:
+		return sizing.EtcdHost{Machine: sizing.ControlPlane(s.Nodes)}, true
+	}
+	return s.Etcd, member
+}
+
+const sizingRemedy = "This is enough for a test cluster. \"kubewright size\" explains the recommendation"
+
+func (v *surveyResult) processors(h v1alpha1.Host, f facts.Host) []Check {
+	value := fmt.Sprintf("%d", f.CPUs)
+	if want, known := v.recommendedSize(h); known && f.CPUs < want.CPUs {
+		message := "too few CPUs: the host has %s, but %d are recommended for its roles in a cluster of %d nodes"
+		return warn(value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
+	}
+	return pass(value, -float64(f.CPUs))
+}
+
+// usableShare is the minimum share of a machine's nominal memory and disk size that the kernel reports as usable.
+const usableShare = 0.9
+
+func (v *surveyResult) memory(h v1alpha1.Host, f facts.Host) []Check {
+	value := units.BytesSize(float64(f.Memory))
+	if want, known := v.recommendedSize(h); known && float64(f.Memory) < usableShare*1e9*float64(want.Memory) {
+		message := "the host has %s of memory, but %d GB are recommended for its roles in a cluster of %d nodes"
+		return warn(value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
+	}
+	return pass(value, -float64(f.Memory))
+}
+
+// diskSize checks the size of the file system that etcd writes to. It ignores the IOPS in the sizing tables: they count
+// concurrent operations, whereas etcd waits for each write, which the latency check measures.
+func (v *surveyResult) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
+	members := v.syncs(h)
+	var s measure.Syncs
+	if len(members) == 0 || v.found[h.Name].Get(members[0].ID(), &s) != "" {
+		return nil // the latency check reports the error
+	}
+	value := units.BytesSize(float64(s.Size))
+	if want, known := v.recommendedSize(h); known && float64(s.Size) < usableShare*1e9*float64(want.Size) {
+		message := "the etcd disk (%s) has %s, but %d GB are recommended for the host's roles in a cluster of %d nodes"
+		return warn(value, -float64(s.Size), fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
+	}
+	return pass(value, -float64(s.Size))
+}
+
+// notChecked returns the result of a check that could not be completed.
+func notChecked(why string) []Check {
+	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run the command again"}}}
+}
+
+// Thresholds for the free share of a file system. By default the kubelet deletes images below 15 % free space and
+// evicts Pods below 10 % (imageGCHighThresholdPercent 85, and evictionHard nodefs.available 10 % and imagefs.available
+// 15 % in kubelet.config.k8s.io/v1beta1).
+const (
+	imageFree = upgrade.MinImageFree
+	evictFree = 0.10
+	filesFree = 0.05
+	// minFreeBytes is the minimum free space on file systems that the kubelet does not monitor.
+	minFreeBytes = 50 << 20
+)
+
+func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
+	var rooms []measure.Room
+	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &rooms); why != "" {
+		return notChecked(why)
+	}
+	var list []Check
+	fullest := Check{Outcome: Pass}
+	for i, r := range rooms {
+		r.Dir = "" // one file system can appear under several directories, as with overlays
+		if slices.ContainsFunc(rooms[:i], func(o measure.Room) bool { o.Dir = ""; return o == r }) || r.Size == 0 {
+			continue
+		}
+		r.Dir = rooms[i].Dir
+		free := float64(r.Free) / float64(r.Size)
+		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(r.Free)), units.BytesSize(float64(r.Size)),
+			r.Dir)
+		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // a file system that the kubelet monitors
+		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
+		switch {
+		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
+			list = append(list, fail(value, 0, "the file system of "+r.Dir+" is read-only",
+				"Check \"dmesg\" for disk errors, then remount the file system")...)
+		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
+			list = append(list, fail(value, 0,
+				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles,
+					r.Files),
+				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
+		case kubelet && free < evictFree:
+			list = append(list, fail(value, 0,
+				fmt.Sprintf("only %s: the kubelet evicts Pods (DiskPressure) below %.0f %%", value, evictFree*100),
+				remedy)...)
+		case kubelet && free < imageFree:
+			list = append(list, warn(value, 0,
+				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
+				"Free disk space, or give the host a larger disk")...)
+		case r.Free < minFreeBytes && !r.ReadOnly:
+			list = append(list, fail(value, 0, "only "+value+": writes will soon fail", remedy)...)
+		case fullest.Value == "" || -free > fullest.Worse:
+			fullest.Value, fullest.Worse = value, -free
+		}
+	}
+	if len(list) > 0 {
+		return list
+	}
+	return []Check{fullest}
+}
+
+// Disk latency limits. etcd needs 99 % of syncs to finish within 10 ms (see wal_fsync_duration_seconds in etcd's FAQ
+// v3.6, "What does the etcd warning 'apply entries took too long' mean?"). That is a tenth of the 100 ms heartbeat
+// interval; syncs that take a whole interval cause leader elections.
+const (
+	maxSync    = 10 * time.Millisecond
+	brokenSync = 100 * time.Millisecond
+	// minSyncs is the number of samples needed for a meaningful 99th percentile.
+	minSyncs = 50
+)
+
+func (v *surveyResult) disk(h v1alpha1.Host, _ facts.Host) []Check {
+	var list []Check
+	for _, r := range v.syncs(h) {
+		list = append(list, v.memberDisk(h, r)...)
+	}
+	return list
+}
+
+// memberDisk checks the disk latency for one etcd member on a host.
+func (v *surveyResult) memberDisk(h v1alpha1.Host, r kernel.SyncReport) []Check {
+	var s measure.Syncs
+	if why := v.found[h.Name].Get(r.ID(), &s); why != "" {
+		return notChecked(why)
+	}
+	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", s.Dir, milliseconds(s.P99))
+	remedy := "Give etcd a dedicated SSD, and check what else writes to this disk"
+	switch {
+	case s.Count < minSyncs:
+		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
+		return fail(value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
+	case s.P99 > brokenSync:
+		return fail(value, float64(s.P99),
+			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)),
+			remedy)
+	case s.P99 > maxSync:
+		return warn(value, float64(s.P99), fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
+	}
+	return pass(value, float64(s.P99))
+}
+
+func milliseconds(d time.Duration) string {
+	return fmt.Sprintf("%.3g ms", float64(d)/float64(time.Millisecond))
+}
+
+// clock reports a host's measured clock offset and always passes. Planning decides whether the offset is a problem,
+// because it can tell when the workstation's clock is wrong instead.
+func clock(f facts.Host) Check {
+	off := f.ClockOffset.Abs() - f.ClockError/2
+	return Check{Outcome: Pass, Value: fmt.Sprintf("off by %s, give or take %s",
+		f.ClockOffset.Abs().Round(time.Millisecond), (f.ClockError / 2).Round(time.Millisecond)), Worse: float64(off)}
+}
+
+func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
+	if len(f.NameServers) == 0 {
+		c := warn("none", 0, "/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
+			"Add a nameserver line if Pods need to resolve external names")
+		c[0].Kind = plan.KindNoNameServers
+		return c
+	}
+	var list []measure.NameServer
+	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &list); why != "" {
+		return notChecked(why)
+	}
+	var dead []string
+	var slowest time.Duration
+	for _, n := range list {
+		if n.Why != "" {
+			dead = append(dead, fmt.Sprintf("%s (%s)", n.Address, n.Why))
+		}
+		slowest = max(slowest, n.Took)
+	}
+	remedy := "Repair the DNS server or replace it in /etc/resolv.conf: it delays every lookup by seconds. On an " +
+		"air-gapped site, remove the unreachable servers"
+	switch {
+	case len(dead) == len(list):
+		return warn("", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
+	case len(dead) > 0:
+		return warn("", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
+	}
+	return pass(fmt.Sprintf("%d responded within %s", len(list), milliseconds(slowest)), float64(slowest))
+}
+
+func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
+	var list []measure.Conflict
+	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &list); why != "" {
+		return notChecked(why)
+	}
+	for _, c := range list {
+		if c.Hardware != "" {
+			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
+				return fail("", 0,
+					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address,
+						c.Hardware),
+					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
+						"(the switch shows which port has its MAC address)")
+			}
+			return fail("", 0,
+				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address,
+					c.Hardware),
+				"Find that machine (the switch shows which port has its MAC address), and change the address of one "+
+					"of the two")
+		}
+		if c.Why != "" {
+			return notChecked(fmt.Sprintf("%s: %s", c.Address, c.Why))
+		}
+	}
+	if len(list) == 0 {
+		return pass("skipped: the host has no IPv4 address on an Ethernet interface", 0)
+	}
+	return pass("no duplicate IP addresses", 0)
+}
+
+// minIPv4Packet is the packet size that IPv4 always carries (RFC 791). If a ping of this size gets no reply, the peer
+// ignores large pings and the path MTU is unknown.
+const minIPv4Packet = 576
+
+func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
+	var list []measure.Path
+	if why := v.found[h.Name].Get(kernel.PathsReport{}.ID(), &list); why != "" {
+		return notChecked(why)
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	var unanswered, short, unknown, lost []string
+	var worst measure.Path
+	shortest, sends := 0, 0
+	var slowest time.Duration
+	for _, p := range list {
+		to := cmp.Or(v.hostAt(p.To), p.To.String())
+		switch {
+		case p.NoRoute:
+			lost = append(lost, to)
+		case p.Why != "":
+			unknown = append(unknown, to+": "+p.Why)
+		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
+			unanswered = append(unanswered, to)
+		default:
+			slowest, sends = max(slowest, p.Took), max(sends, p.Sends)
+			if shortest == 0 || p.Carries < shortest {
+				shortest = p.Carries
+			}
+			if p.Carries < p.Sends && !p.Told && (v.cluster.Network.MTU == 0 ||
+				v.cluster.Network.MTU+network.Overhead(v.cluster, p.To) > p.Carries) {
+				short = append(short, fmt.Sprintf("to %s %d bytes", to, p.Carries))
+				if worst.Carries == 0 || p.Carries < worst.Carries {
+					worst = p
+				}
+			}
+		}
+	}
+	switch {
+	case len(lost) > 0:
+		return fail("", 0, "no route to "+strings.Join(lost, ", "),
+			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
+	case len(short) > 0:
+		return fail("", 0,
+			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
+				"receives no ICMP message about this, so large responses will hang", sends, strings.Join(short, ", ")),
+			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
+				"interfaces to %d and set network.mtu: %d in the cluster file", worst.Carries,
+				worst.Carries-network.Overhead(v.cluster, worst.To)))
+	case len(unknown) > 0:
+		return notChecked(strings.Join(unknown, "; "))
+	case len(unanswered) > 0:
+		return warn("", 0,
+			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
+			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
+	}
+	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list),
+		milliseconds(slowest)),
+		float64(slowest))
+}
+
+// hostAt returns the name of the cluster's host that has the address, or "" if there is none.
+func (v *surveyResult) hostAt(a netip.Addr) string {
+	if v.names == nil {
+		v.names = map[netip.Addr]string{}
+		for _, o := range v.cluster.Hosts {
+			for _, has := range addressesOf(o) {
+				v.names[has] = o.Name
+			}
+		}
+	}
+	return v.names[a]
+}
+
+func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
+	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
+		func(p plan.Finding) bool { return p.Kind == plan.KindPorts && p.Host == h.Name }) {
+		return nil // the plan already reports the conflict
+	}
+	var list []measure.Listener
+	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
+		return notChecked(why)
+	}
+	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
+	if who := preflight.PortConflicts(needed, list); len(who) > 0 {
+		return fail("", 0, preflight.PortsMessage+strings.Join(who, "; "), preflight.PortsRemedy)
+	}
+	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
+}
+
+// planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
+// checks the clocks.
+func (v *surveyResult) planChecks() []Check {
+	if v.plan == nil {
+		clocks := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
+		c := fail("", 0, v.noPlan,
+			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
+		c[0].Name = checkPlan
+		return append(problemChecks(clocks), c...)
+	}
+	list := problemChecks(v.plan.Problems)
+	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, what string) {
+		for i := range v.plan.Steps {
+			s := &v.plan.Steps[i]
+			for _, r := range of(s) {
+				list = append(list, Check{Name: checkPossible, Outcome: o, Finding: plan.Finding{
+					Kind: kindOf(r.Resource), Host: s.Host, Remedy: "Run \"kubewright plan\" for details",
+					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
+				}})
+			}
+		}
+	}
+	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, "cannot be applied")
+	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is in an unknown state")
+	if !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
+		list = append(list,
+			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
+	}
+	return list
+}
+
+// problemChecks converts the problems that need the user's attention into checks.
+func problemChecks(problems []plan.Finding) []Check {
+	var list []Check
+	for _, p := range problems {
+		p = p.Judged()
+		if p.Severity == "" && p.Kind != plan.KindClock { // report clock skew even if apply will correct it
+			continue
+		}
+		c := Check{Name: checkPrepared, Finding: p, Outcome: Warn}
+		if p.Severity == plan.SeverityError {
+			c.Outcome = Fail
+		}
+		if p.Kind == plan.KindClock || p.Kind == plan.KindClockSync {
+			c.Name = checkClock
+		}
+		if p.Kind == plan.KindPorts {
+			c.Name = checkPorts
+		}
+		c.Severity = "" // a check has an outcome instead of a severity
+		list = append(list, c)
+	}
+	return list
+}
+
+// kindOf returns the kind of a finding about the resource r.
+func kindOf(r resource.ID) plan.Kind {
+	switch r.Kind {
+	case kernel.Swap{}.ID().Kind, kernel.FstabSwap{}.ID().Kind:
+		return plan.KindSwap
+	case kernel.Module{}.ID().Kind, kernel.Sysctl{}.ID().Kind:
+		return plan.KindKernel
+	case container.ManifestCopiesKind:
+		return plan.KindManifest
+	}
+	return ""
+}

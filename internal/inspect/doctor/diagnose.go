@@ -1,0 +1,87 @@
+package doctor
+
+import (
+	"context"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+// Diagnosis lists the problems of a cluster and their likely causes. Its JSON fields are stable; new ones may be added.
+type Diagnosis struct {
+	// Cluster is the name of the cluster.
+	Cluster string    `json:"cluster"`
+	Time    time.Time `json:"time"`
+	// Healthy is true if there are no errors. Warnings do not count.
+	Healthy bool `json:"well"`
+	// Causes is sorted with the most fundamental cause first, because it may lead to the others.
+	Causes []Cause `json:"causes"`
+	// Unexplained lists the findings that no cause explains.
+	Unexplained []plan.Finding `json:"unexplained"`
+	// Status and Checks hold all the data on which the diagnosis is based.
+	Status status.Status `json:"status"`
+	Checks Checks        `json:"checks"`
+	// Drift lists the differences from the cluster file on hosts that already belong to the cluster.
+	Drift []Drift `json:"drift"`
+	// Plan holds the changes that apply would make. It is nil if planning was not possible.
+	Plan *plan.Plan `json:"-"`
+	// Unknown lists the checks that could not be completed.
+	Unknown []Check `json:"unknown"`
+	// Kernel holds the errors in the kernel log of each host.
+	Kernel map[string][]kernel.Complaint `json:"kernel,omitempty"`
+}
+
+// Cause is a possible reason why a cluster is unhealthy.
+type Cause struct {
+	// Name is a stable identifier, such as "clocks are off". Title, if set, is the term that users would search for,
+	// such as "clock skew".
+	Name  string `json:"name"`
+	Title string `json:"title,omitempty"`
+	// Hosts lists the affected hosts. It is empty if the cause concerns the whole cluster.
+	Hosts []string `json:"hosts,omitempty"`
+	// Evidence lists the observations that point to this cause. Cluster-wide observations have no host.
+	Evidence []Evidence `json:"evidence"`
+	// Remedy tells the user how to fix the cause.
+	Remedy string `json:"remedy"`
+	// Explains lists the findings that probably result from this cause.
+	Explains []plan.Finding `json:"explains,omitempty"`
+}
+
+// Evidence is an observation that supports a diagnosed cause. It is separate from plan.Finding because the released
+// JSON format calls the message "text".
+type Evidence struct {
+	Host string `json:"host,omitempty"`
+	Text string `json:"text"`
+}
+
+// Drift is one difference between a host and the cluster file.
+type Drift struct {
+	Kind     plan.Kind `json:"kind,omitempty"`
+	Host     string    `json:"host"`
+	Step     string    `json:"step"`
+	Resource string    `json:"resource"`
+	// Change describes the difference. Lines holds the changed lines, if any.
+	Change string   `json:"change"`
+	Lines  []string `json:"lines,omitempty"`
+}
+
+// kernelHours is how many hours of the kernel log are searched.
+const kernelHours = 6
+
+// Diagnose collects the same data as the status and the preflight checks, plus the errors in kernel logs, and determines the likely
+// causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan gives a reason why
+// that is impossible.
+func Diagnose(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Diagnosis, error) {
+	status, err := status.Collect(ctx, s)
+	if err != nil {
+		return Diagnosis{}, err
+	}
+	v, err := survey(ctx, s, apply, noPlan, kernelLog)
+	if err != nil {
+		return Diagnosis{}, err
+	}
+	return v.diagnosis(status), ctx.Err()
+}

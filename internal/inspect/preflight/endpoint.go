@@ -1,0 +1,62 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// maxEndpointProbers limits how many hosts probe the endpoint for a plan; thousands would give the same result. Status
+// probes from all hosts.
+const maxEndpointProbers = 5
+
+// EndpointProbers returns the hosts that probe an external endpoint. It prefers nodes that use the endpoint, because
+// control planes may be unable to reach themselves through a load balancer that works for other hosts. It omits hosts
+// that cannot verify the API server yet.
+func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
+	if c.Endpoint.Kind != v1alpha1.ExternalEndpoint {
+		return nil
+	}
+	var users, planes []string
+	for _, h := range c.Nodes() {
+		switch k := hosts[h.Name].Kubernetes; {
+		case c.UsesEndpoint(h) && k.Joined:
+			users = append(users, h.Name)
+		case slices.Contains(h.Roles, v1alpha1.ControlPlane) && k.API:
+			planes = append(planes, h.Name)
+		}
+	}
+	switch {
+	case len(planes) == 0: // no API server is running
+		return nil
+	case len(users) > 0:
+		return users[:min(len(users), maxEndpointProbers)]
+	}
+	return planes[:1]
+}
+
+// UnreachableEndpoint returns a finding if some hosts cannot reach the cluster's API servers through the endpoint.
+func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[string]string) []plan.Finding {
+	var from []string
+	why := ""
+	for _, host := range asked {
+		if unhealthy[host] != "" {
+			from, why = append(from, host), unhealthy[host]
+		}
+	}
+	if len(from) == 0 {
+		return nil
+	}
+	return []plan.Finding{{
+		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
+			c.PublicAddress(), strings.Join(from, ", "), strings.TrimPrefix(why, c.PublicAddress()+": ")),
+		Careful: true, // nodes that use the endpoint cannot reach the API
+		Remedy: "Check that your load balancer is running and has the control planes as backends; \"kubewright " +
+			"endpoint config\" prints a configuration for it",
+	}}
+}

@@ -1,0 +1,34 @@
+package preflight
+
+import (
+	"fmt"
+	"path"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+)
+
+// extraArgs warns about flags in the cluster file that disable important defaults, and rejects relative paths, which do
+// not resolve inside a container.
+func extraArgs(c *cluster.Cluster) []plan.Finding {
+	var problems []plan.Finding
+	for _, o := range component.AllOptions(c) {
+		for _, said := range staticpod.SwitchedOff(o.Args) {
+			problems = append(problems, plan.Finding{Message: o.Field + ".extraArgs." + said,
+				Remedy: "Remove it from the cluster file unless this is intended"})
+		}
+		for _, f := range staticpod.Files(o.Args) {
+			if !path.IsAbs(f.Path) {
+				problems = append(problems, plan.Finding{Blocks: true,
+					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", o.Field,
+						f.Flag,
+						f.Path),
+					Remedy: "Copy the file to the hosts with \"files\" in the cluster file, and use its path " +
+						"on the hosts"})
+			}
+		}
+	}
+	return problems
+}

@@ -1,0 +1,52 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// Guards returns findings about changes that are unsafe or unsupported for the cluster.
+func Guards(c component.Context, external etcd.External) []plan.Finding {
+	every := c.AllFacts()
+	var list []plan.Finding
+	for _, e := range c.Cluster.EtcdClusters() {
+		if c.Restore == nil || e.Events() {
+			list = append(list, etcd.Guard(c.Cluster, e, every)...)
+		}
+	}
+	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), external.Problems(), etcd.MoveEvents(c),
+		etcd.UnreachableEvents(c),
+		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster),
+		standaloneWarning(c))
+}
+
+// standaloneWarning warns about the limits of a new cluster whose control planes have no Node objects.
+func standaloneWarning(c component.Context) []plan.Finding {
+	if !c.Cluster.ControlPlane.Standalone || c.Running {
+		return nil
+	}
+	return []plan.Finding{{Careful: true,
+		Message: "control planes have no Node objects (controlPlane.standalone), so API servers cannot reach Pods " +
+			"or Services: admission webhooks and aggregated APIs must run in Pods with hostNetwork: true"}}
+}
+
+// InterruptedRestore returns a blocking finding if a restore is unfinished, because some hosts may have the old etcd
+// data and others the restored data.
+func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	for _, h := range c.CoreHosts() {
+		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
+			return []plan.Finding{{Blocks: true,
+				Message: fmt.Sprintf("the restore from backup %s was interrupted", r.Backup),
+				Remedy:  "Run \"kubewright restore\" with that backup again; it resumes where it stopped"}}
+		}
+	}
+	return nil
+}

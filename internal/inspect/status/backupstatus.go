@@ -1,0 +1,150 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// BackupsStatus summarizes the backups that the control planes report.
+type BackupsStatus struct {
+	// Newest is the time of the newest backup, and Tested the time of the newest backup that passed a restore test.
+	// Each is zero if there is no such backup.
+	Newest time.Time `json:"newest,omitzero"`
+	Tested time.Time `json:"tested,omitzero"`
+}
+
+// maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
+const maxTestAge = 8 * 24 * time.Hour
+
+// maxBackupAge returns the age at which the newest backup is reported as overdue. It allows for one missed backup,
+// which happens when a host reboots.
+func maxBackupAge(every time.Duration) time.Duration { return 2*every + 15*time.Minute }
+
+// backups returns the backup status, or nil if backups are disabled or no control plane reported any status.
+func (v *statusData) backups() *BackupsStatus {
+	said := v.backupsFound()
+	if len(said) == 0 {
+		return nil
+	}
+	var all []backup.Info
+	for _, found := range said {
+		trust := backup.Trust{Signing: found.Signing}
+		if found.Signer != "" {
+			trust.Signers = []backup.Signer{found.Signer}
+		}
+		for _, b := range found.Backups { // count only backups that "restore newest" would accept
+			if trust.Selectable(trust.Verify(b)) {
+				all = append(all, b)
+			}
+		}
+	}
+	s := &BackupsStatus{}
+	all = backup.Newest(all)
+	if len(all) > 0 {
+		s.Newest = all[0].Time
+	}
+	if i := slices.IndexFunc(all, backup.Info.Good); i >= 0 {
+		s.Tested = all[i].Time
+	}
+	return s
+}
+
+// backupsFound returns the backup reports of the control planes, by host name.
+func (v *statusData) backupsFound() map[string]etcdmember.BackupsFound {
+	all := map[string]etcdmember.BackupsFound{}
+	if !backups.Enabled(v.cluster) {
+		return all
+	}
+	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
+		var found etcdmember.BackupsFound
+		why := v.found[h.Name].Get(backups.Report(v.cluster).ID(), &found)
+		if v.unreachable(h.Name) == "" && why == "" && !found.Told.IsZero() {
+			all[h.Name] = found
+		}
+	}
+	return all
+}
+
+// addBackupFindings reports failed, overdue and untested backups.
+func (v *statusData) addBackupFindings(f *findingList, s *BackupsStatus) {
+	if s == nil {
+		return
+	}
+	said := v.backupsFound()
+	every, told := time.Duration(0), time.Time{}
+	for _, host := range slices.Sorted(maps.Keys(said)) {
+		b := said[host]
+		every, told = b.Every, later(told, b.Told)
+		if b.Taken.Failed != "" {
+			f.warn(host, "the last backup failed: "+b.Taken.Failed, "Run \"kubewright backup now\" to try again")
+		}
+		if b.Taken.Warning != "" {
+			f.fail(host, b.Taken.Warning,
+				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
+		}
+		if b.Tested.Failed != "" {
+			f.fail(host, b.Tested.Failed,
+				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
+		}
+		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
+			if why := b.Stores[store].Failed; why != "" {
+				f.warn(host, "copying the last backup to a store failed: "+why,
+					"Run \"kubewright backup now\" to try again")
+			}
+		}
+	}
+	switch since := v.now.Sub(later(s.Newest, told)); {
+	case since <= maxBackupAge(every):
+	case s.Newest.IsZero():
+		f.warn("", "the cluster has no backup",
+			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
+				"plane shows why scheduled backups do not run")
+	default:
+		f.warn("", fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
+			roughly(v.now.Sub(s.Newest)), roughly(every)),
+			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
+				"plane shows why scheduled backups do not run")
+	}
+	if v.now.Sub(later(s.Tested, told)) > maxTestAge {
+		f.warn("", "no backup has been tested for more than a week", "Run \"kubewright backup test\"")
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// roughly formats a duration in the largest unit of which it contains at least two.
+func roughly(d time.Duration) string {
+	for _, u := range []struct {
+		is   time.Duration
+		name string
+	}{{24 * time.Hour, "days"}, {time.Hour, "hours"}, {time.Minute, "minutes"}} {
+		if d >= 2*u.is {
+			return fmt.Sprintf("%d %s", d/u.is, u.name)
+		}
+	}
+	return d.Round(time.Second).String()
+}
+
+// Text returns a one-line summary of the backup status.
+func (s BackupsStatus) Text(now time.Time) string {
+	switch {
+	case s.Newest.IsZero():
+		return "none on control planes yet"
+	case s.Tested.IsZero():
+		return fmt.Sprintf("the newest is %s old; none has been tested yet", roughly(now.Sub(s.Newest)))
+	}
+	return fmt.Sprintf("the newest is %s old; the newest tested backup is %s old", roughly(now.Sub(s.Newest)),
+		roughly(now.Sub(s.Tested)))
+}

@@ -1,0 +1,80 @@
+package status
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// maxPendingTime is how long a certificate signing request may be pending for no known reason before it is reported.
+// The approver takes milliseconds, and rechecks all requests every 5 minutes.
+const maxPendingTime = 2 * time.Minute
+
+// The signers of kubelet certificates.
+const (
+	servingSigner = "kubernetes.io/kubelet-serving"
+	clientSigner  = "kubernetes.io/kube-apiserver-client-kubelet"
+)
+
+// addCSRFindings reports pending certificate signing requests of kubelets.
+func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFound) {
+	sans := clusterobjects.SANsOf(v.cluster)
+	// report each reason once per host: a kubelet creates a new request every 15 minutes
+	said := map[string]bool{}
+	for _, r := range requests {
+		host := strings.TrimPrefix(r.User, "system:node:")
+		pending := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
+			r.Name, r.Signer, r.Since.Format(time.RFC3339))
+		switch why, remedy := v.whyPending(r, sans); {
+		case said[host+why]:
+		case why != "":
+			said[host+why] = true
+			f.warn(host, pending+": "+why, remedy)
+		case (r.Signer == servingSigner || r.Signer == clientSigner) && v.now.Sub(r.Since) >= maxPendingTime:
+			f.warn(host, pending,
+				"Check \"kubectl -n kube-system logs deployment/kubewright-approver\" for why it is not approved. "+
+					"Additional names and addresses of a host belong in its kubeletSANs. If the request is "+
+					"legitimate, run \"kubectl certificate approve "+r.Name+"\"")
+		}
+	}
+}
+
+// whyPending returns the reason, if any, why the cluster file does not allow a certificate signing request. A kubelet
+// can request any name, so the remedy never suggests granting a name that belongs to another host.
+func (v *statusData) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why, remedy string) {
+	name, node := strings.CutPrefix(r.User, "system:node:")
+	h := v.cluster.Host(name)
+	if r.Signer != servingSigner || !node || h == nil {
+		return "", ""
+	}
+	deny := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
+		" -o yaml --show-managed-fields\"), correct it, and deny the request"
+	approved := sans.Approved(*h)
+	var lacking []string
+	for _, san := range r.SANs {
+		switch other := sans.ConflictingOwner(*h, san); {
+		case slices.Contains(approved, san):
+		case other != "":
+			return fmt.Sprintf("it requests %q, which belongs to %s", san, other), deny
+		case net.ParseIP(san) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(san))) > 0:
+			return fmt.Sprintf("it requests %.100q, which is not a valid host name", san), deny
+		default:
+			lacking = append(lacking, fmt.Sprintf("%q", san))
+		}
+	}
+	if len(lacking) == 0 {
+		return "", ""
+	}
+	list := strings.Join(lacking, ", ")
+	return "it requests " + list + ", which the cluster file does not list for this host",
+		"If your cloud provider confirms that these belong to this host, add kubeletSANs: [" + list +
+			"] to the host and apply. \"kubectl logs\", " +
+			"\"kubectl exec\" and metrics fail on a node without a valid certificate"
+}

@@ -1,0 +1,202 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// podProbes holds the raw results of probing the Pod network.
+type podProbes struct {
+	targets kubeapi.PodTargets
+	// The nodes field lists the nodes that were probed, and the found field holds each node's result.
+	nodes []string
+	found map[string]resource.Found
+	// The why field holds the reason if no node was probed.
+	why string
+}
+
+// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
+// probes a sample of the nodes, preferring the nodes named in the last argument.
+func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, first map[string]bool) error {
+	limited, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	v.probes = podProbes{found: map[string]resource.Found{}}
+	var err error
+	if v.probes.targets, err = s.QueryPodTargets(limited); err != nil {
+		v.probes.why = fmt.Sprintf("cannot list Pods: %v", err)
+		// Keep the message short: other findings explain why the API is unreachable.
+		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
+			v.probes.why = "no API server is ready"
+		}
+		return ctx.Err()
+	}
+	var nodes []string
+	for _, h := range v.cluster.Nodes() {
+		if v.unreachable(h.Name) == "" {
+			nodes = append(nodes, h.Name)
+		}
+	}
+	v.probes.nodes = sampleNodes(nodes, first, int(v.now.Unix()))
+	asked := map[string]bool{}
+	for _, name := range v.probes.nodes {
+		asked[name] = true
+	}
+	var mu sync.Mutex
+	return s.Fleet().Each(ctx, func(name string) {
+		if !asked[name] {
+			return
+		}
+		report := container.PodReachReport{Restricted: v.probes.targets.Restricted}
+		for _, t := range v.podTargets(name) {
+			report.Targets = append(report.Targets, t.Target)
+		}
+		client, err := s.Fleet().Connected(limited, name)
+		var found resource.Found
+		if err == nil {
+			found, err = client.Look(limited, []resource.Report{report})
+		}
+		if err != nil {
+			found.Add(report.ID(), nil, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		v.probes.found[name] = found
+	})
+}
+
+const (
+	// settleTime is how long Pods may take to reach each other after all changes are applied. kube-proxy and network
+	// plugins learn of new nodes within seconds.
+	settleTime = time.Minute
+	// settleRetry is the delay after a failed probe. The probe itself takes seconds.
+	settleRetry = 300 * time.Millisecond
+)
+
+// PodNetworkError reports that all changes were applied, but the Pod network does not work or could not be tested.
+type PodNetworkError struct {
+	Findings []plan.Finding
+	// Why is the reason why the network could not be tested. It is empty if there are findings.
+	Why string
+	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
+	WayBack bool
+}
+
+func (e *PodNetworkError) Error() string {
+	if len(e.Findings) == 0 {
+		return fmt.Sprintf(
+			"all changes were applied, but the Pod network could not be tested within %s: %s\n  Check the API "+
+				"servers with \"kubewright status\", and run the command again when they respond", settleTime, e.Why)
+	}
+	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", settleTime)
+	lines := []string{head}
+	const most = 10
+	for i, f := range e.Findings {
+		if more := len(e.Findings) - i; i >= most && more > 1 {
+			lines = append(lines, fmt.Sprintf("and %d more", more))
+			break
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s\n    %s", f.Host, f.Message, f.Remedy))
+	}
+	return strings.Join(lines, "\n  ")
+}
+
+// AwaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
+func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
+	v := statusData{lost: map[string]string{}}
+	v.hosts, v.missing = s.FileHosts()
+	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
+	serving := map[string]bool{}
+	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
+		if component.HasAPIServer(v.hosts[h.Name]) {
+			serving[h.Name] = true
+		}
+	}
+	if len(serving) == 0 { // there is no cluster, or no reachable API server that could list Pods
+		return nil
+	}
+	return v.awaitPods(ctx, changed, func(first map[string]bool) error {
+		if err := probePodNetwork(ctx, s, &v, first); err != nil || v.probes.why == "" {
+			return err
+		}
+		// Refresh the facts: the list of ready API servers may be out of date.
+		return s.Fleet().GatherFactsOf(ctx, serving)
+	}, func(host, message string) {
+		s.Fleet().Event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
+	})
+}
+
+// awaitPods probes the Pod network until every node that ever failed passes, or until settleTime has elapsed. It tells
+// the user once what it is waiting for.
+func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
+	tell func(host, message string),
+) error {
+	missed := map[string][]plan.Finding{}
+	told := false
+	for start := time.Now(); ; {
+		v.now = time.Now()
+		if err := try(first); err != nil {
+			return err
+		}
+		v.updateFailures(missed)
+		var wrong []plan.Finding
+		for _, h := range v.cluster.Nodes() {
+			wrong = append(wrong, missed[h.Name]...)
+		}
+		if len(wrong) > 0 { // in a large cluster, the next probe would otherwise sample different nodes
+			first = map[string]bool{}
+			for name := range missed {
+				first[name] = true
+			}
+		}
+		switch {
+		case len(wrong) == 0 && v.probes.why == "":
+			return nil
+		case v.now.Sub(start) > settleTime:
+			return &PodNetworkError{Findings: wrong, Why: v.probes.why}
+		case !told && len(wrong) > 0:
+			told = true
+			tell(wrong[0].Host, wrong[0].Message)
+		case !told:
+			told = true
+			tell("", v.probes.why)
+		}
+		timer := time.NewTimer(settleRetry)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return ctx.Err()
+		}
+	}
+}
+
+// updateFailures updates the probe failures, by node. A node that could not be probed this time keeps its earlier
+// failures.
+func (v *statusData) updateFailures(missed map[string][]plan.Finding) {
+	s := v.podNetwork()
+	for _, n := range s.From {
+		if n.State != Unknown || n.empty {
+			delete(missed, n.Node)
+		}
+	}
+	f := &findingList{}
+	v.addPodNetworkFindings(f, s)
+	for _, w := range f.withSeverity(plan.SeverityError) {
+		missed[w.Host] = append(missed[w.Host], w)
+	}
+}

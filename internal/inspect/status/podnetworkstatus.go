@@ -1,0 +1,283 @@
+package status
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/resource/container"
+)
+
+// PodNetworkStatus describes what Pods can reach, probed from the network namespace of a Pod on each node.
+type PodNetworkStatus struct {
+	// Nodes is the number of nodes, and Asked the number that had a Pod to probe from. In a large cluster only a sample
+	// is probed.
+	Nodes int `json:"nodes"`
+	Asked int `json:"asked"`
+	// Why is the reason why no node was probed.
+	Why string `json:"why,omitempty"`
+	// Pods, API and DNS count the probes of Pods on other nodes, the API's Service and the cluster DNS.
+	Pods ReachStatus `json:"pods"`
+	API  ReachStatus `json:"api"`
+	DNS  ReachStatus `json:"dns"`
+	// From holds the result for each node in the sample.
+	From []NodeReachStatus `json:"from"`
+}
+
+// ReachStatus counts the nodes from which a kind of target was probed, and those from which it was reached.
+type ReachStatus struct {
+	Tried   int `json:"tried"`
+	Reached int `json:"reached"`
+}
+
+// NodeReachStatus describes what the Pods of one node can reach. State is healthy if they reach every target, and
+// unknown if there is no Pod to probe from.
+type NodeReachStatus struct {
+	Node  string `json:"node"`
+	State Health `json:"state"`
+	// Why is the reason for an unknown state.
+	Why string `json:"why,omitempty"`
+	// Pod is the namespace and name of the Pod that was probed from.
+	Pod string `json:"pod,omitempty"`
+	// Missed lists the targets that were not reached.
+	Missed []MissedTarget `json:"missed,omitempty"`
+
+	system bool // the Pod is in kube-system
+	empty  bool // there is no Pod to probe from
+}
+
+// MissedTarget is a target that the Pods of a node cannot reach.
+type MissedTarget struct {
+	// Kind is pod, api or dns.
+	Kind TargetKind `json:"kind"`
+	// Name is the Pod, the Service, or the DNS name that was queried. Node is the node of a target Pod.
+	Name    string         `json:"name"`
+	Node    string         `json:"node,omitempty"`
+	Address netip.AddrPort `json:"address"`
+	// Obstacle is no-answer, rejected, no-route or no-name. Why gives the details.
+	Obstacle measure.Obstacle `json:"obstacle"`
+	Why      string           `json:"why"`
+}
+
+// TargetKind is the kind of a probe target.
+type TargetKind string
+
+// The kinds of targets.
+const (
+	PodTarget TargetKind = "pod"
+	APITarget TargetKind = "api"
+	DNSTarget TargetKind = "dns"
+)
+
+// target is an address that the Pods of a node try to reach.
+type target struct {
+	measure.Target
+	kind       TargetKind
+	name, node string
+}
+
+const (
+	// maxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
+	// in a sample, and the next probe picks different nodes.
+	maxProbedNodes = 64
+	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
+	maxPodTargets = 2
+	// apiServicePort is the port of the Service default/kubernetes, which the API servers create.
+	apiServicePort = 443
+	dnsPort        = 53
+)
+
+// sampleNodes returns the nodes to probe: all nodes or, in a large cluster, the preferred nodes followed by others
+// spread evenly over the list. The last argument shifts which of the other nodes are picked.
+func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
+	if len(nodes) <= maxProbedNodes {
+		return nodes
+	}
+	var list, others []string
+	for _, n := range nodes {
+		if first[n] && len(list) < maxProbedNodes {
+			list = append(list, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	room := maxProbedNodes - len(list)
+	for i := range room {
+		list = append(list, others[(turn+i*len(others)/room)%len(others)])
+	}
+	return list
+}
+
+// podTargets returns the targets that the Pods of a node must reach. Each node starts at a different target Pod, so
+// that a small cluster is covered completely.
+func (v *statusData) podTargets(node string) []target {
+	var list []target
+	all := v.probes.targets.Pods
+	begin := max(0, slices.IndexFunc(v.cluster.Hosts, func(h v1alpha1.Host) bool { return h.Name == node }))
+	on := map[string]bool{node: true}
+	for i := range all {
+		p := all[(begin+i)%len(all)]
+		// Pods on an unreachable host may be down too.
+		if on[p.Node] || len(on) > maxPodTargets || v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "" {
+			continue
+		}
+		on[p.Node] = true
+		for _, at := range p.At {
+			list = append(list, target{measure.Target{At: at}, PodTarget, p.Name, p.Node})
+		}
+	}
+	service := v.cluster.ServiceAddress(1)
+	if len(service) == 0 {
+		return list
+	}
+	api := service[0] // default/kubernetes has an address only in the first IP family
+	at := netip.AddrPortFrom(api, apiServicePort)
+	list = append(list, target{measure.Target{At: at}, APITarget, "default/kubernetes", ""})
+	// If Kubewright's CoreDNS is disabled, there is a cluster DNS only if the cluster file gives its address.
+	servers := v.cluster.ClusterDNS()
+	if len(servers) > 0 && (!v.cluster.Addons.CoreDNS.Disabled || len(v.cluster.Kubelet.ClusterDNS) > 0) {
+		if a, err := netip.ParseAddr(servers[0]); err == nil {
+			name := "kubernetes.default.svc." + v.cluster.Network.DNSDomain
+			ask := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
+			list = append(list, target{ask, DNSTarget, name, ""})
+			list = append(list, v.dnsCacheTargets(node, ask)...)
+		}
+	}
+	return list
+}
+
+// podNetwork summarizes the probe results.
+func (v *statusData) podNetwork() PodNetworkStatus {
+	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.probes.why, From: []NodeReachStatus{}}
+	for _, name := range v.probes.nodes {
+		n := NodeReachStatus{Node: name, State: Unknown}
+		var found container.PodReachFound
+		n.Why = v.probes.found[name].Get(container.PodReachReport{}.ID(), &found)
+		if n.Why == "" && found.Pod == "" {
+			n.empty = true
+			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
+		}
+		if n.Why == "" {
+			s.Asked++
+			n.State, n.Pod, n.system = Healthy, found.Namespace+"/"+found.Pod, found.Namespace == "kube-system"
+			v.countReached(&s, &n, found.Reached)
+		}
+		s.From = append(s.From, n)
+	}
+	if s.Asked == 0 && s.Why == "" {
+		s.Why = "no node has a Pod that uses the Pod network"
+	}
+	return s
+}
+
+// countReached counts the probe targets that the Pods of a node reached, and records the targets that they could not
+// reach.
+func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
+	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
+		DNSCacheTarget: {}}
+	kinds, missed := map[TargetKind]bool{}, map[TargetKind]bool{}
+	for i, t := range v.podTargets(n.Node) {
+		kinds[t.kind] = true
+		if i < len(found) && found[i].Obstacle != "" {
+			n.State, missed[t.kind] = Unhealthy, true
+			n.Missed = append(n.Missed, MissedTarget{t.kind, t.name, t.node, t.At, found[i].Obstacle, found[i].Why})
+		}
+	}
+	for kind := range kinds {
+		counts[kind].Tried++
+		if !missed[kind] {
+			counts[kind].Reached++
+		}
+	}
+}
+
+// Text returns a one-line summary, such as "tested on 3 of 5 nodes: 3 reach other nodes, 3 the API, 2 DNS".
+func (s PodNetworkStatus) Text() string {
+	if s.Asked == 0 {
+		return "not tested: " + s.Why
+	}
+	var parts []string
+	for _, p := range []struct {
+		ReachStatus
+		what string
+	}{{s.Pods, "other nodes"}, {s.API, "the API"}, {s.DNS, "DNS"}} {
+		n := fmt.Sprint(p.Reached)
+		if p.Tried < s.Asked {
+			n += fmt.Sprintf(" of %d", p.Tried)
+		}
+		if len(parts) == 0 {
+			n += " reach"
+		}
+		if p.Tried > 0 {
+			parts = append(parts, n+" "+p.what)
+		}
+	}
+	return fmt.Sprintf("tested on %d of %d nodes: %s", s.Asked, s.Nodes, strings.Join(parts, ", "))
+}
+
+// addPodNetworkFindings reports the targets that Pods cannot reach.
+func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
+	for _, n := range s.From {
+		missed := map[TargetKind]bool{}
+		for _, m := range n.Missed {
+			missed[m.Kind] = true
+		}
+		for _, m := range n.Missed {
+			kind, remedy := v.podNetworkCause(n.Node, m, missed)
+			one := plan.Finding{
+				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
+			}
+			// Calico and other plugins have their own policy types, which do not appear as NetworkPolicies.
+			if !v.cluster.Network.IgnoresPolicies() && !n.system {
+				one.Severity = plan.SeverityWarning
+				one.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
+			}
+			f.list = append(f.list, one)
+		}
+	}
+}
+
+func (m MissedTarget) text() string {
+	switch m.Kind {
+	case PodTarget:
+		return fmt.Sprintf("Pods on this node cannot reach Pods on %s (%s, %s): %s", m.Node, m.Name, m.Address, m.Why)
+	case DNSCacheTarget:
+		return fmt.Sprintf("Pods on this node get no response from the DNS cache (%s): %s", m.Address, m.Why)
+	case APITarget:
+		return fmt.Sprintf("Pods on this node cannot reach the API (Service %s, %s): %s", m.Name, m.Address, m.Why)
+	}
+	return fmt.Sprintf("Pods on this node cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
+}
+
+// podNetworkCause returns the likely reason why Pods cannot reach a probe target, and its remedy, judging by which
+// other targets are unreachable.
+func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
+	switch {
+	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
+		return "", dnsCacheRemedy
+	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
+		return plan.KindPodRoute, "Check that \"ip route\" on the host lists the Pod CIDR of each node; " +
+			network.Hint(v.cluster)
+	case m.Kind == PodTarget:
+		return plan.KindPodFirewall, "Look for a firewall that drops Pod traffic, on either host (\"nft list " +
+			"ruleset\") or between them; " + network.Hint(v.cluster)
+	case missed[PodTarget]:
+		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
+	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
+		return plan.KindServices, "Services do not work on this node: check the component that replaces kube-proxy"
+	case missed[APITarget] && missed[DNSTarget]:
+		return plan.KindServices, fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
+			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
+			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
+	case m.Kind == APITarget:
+		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so look for a firewall that blocks Pods from "+
+			"port %d of the control planes", v.cluster.Cluster.APIServer.Port)
+	}
+	return plan.KindClusterDNS, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
+		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"
+}

@@ -1,0 +1,56 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
+)
+
+// withStaleData gives cp3 stale data of the given etcd member, so that etcd and the API server crash there.
+func (w *world) withStaleData(member string) {
+	listed := []facts.EtcdMember{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
+	for _, m := range listed {
+		f := w.hosts[m.Name]
+		f.Kubernetes.Etcd = facts.Etcd{Data: true, Log: true, DataMember: member}
+		if e := &f.Kubernetes.Etcd; m.Name != "cp3" {
+			e.DataMember, e.ID, e.Quorum, e.Members = m.ID, m.ID, true, listed
+		}
+		w.hosts[m.Name] = f
+	}
+	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
+	w.pods["cp3"][3].Unhealthy = "container etcd of etcd exited with code 0: no leader"
+	w.pods["cp3"][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
+}
+
+func TestDoctorNamesStaleData(t *testing.T) {
+	w, m := newWorld(t), doctor.newMeasured(t)
+	w.withStaleData("old")
+	m.syncs["cp3"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
+	causes := m.survey().diagnosis(w.look()).Causes
+	if len(causes) != 2 || causes[0].Name != "an etcd member has stale data" || len(causes[0].Explains) != 2 ||
+		len(causes[1].Explains) > 0 {
+		t.Errorf("got %+v; want stale data to explain both crashes, and the slow disk none", causes)
+	}
+}
+
+func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {
+	for member, want := range map[string]bool{"old": true, "a2": false} {
+		w := newWorld(t)
+		w.withStaleData(member)
+		findings := w.look().Findings
+		suggests := slices.ContainsFunc(findings, func(f plan.Finding) bool {
+			return strings.HasPrefix(f.Remedy, `"kubewright apply"`) ||
+				strings.HasPrefix(f.Remedy, `Run "kubewright apply"`)
+		})
+		if findings[0].Kind != plan.KindStaleData || suggests != want {
+			t.Errorf("with the data of %s: got %v; want apply to be suggested: %t", member, findings, want)
+		}
+	}
+}

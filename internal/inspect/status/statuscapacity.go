@@ -1,0 +1,120 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// CapacityStatus indicates whether the cluster needs more or fewer workers. It does not affect the cluster's health.
+type CapacityStatus struct {
+	// Why is the reason why the capacity is unknown, or empty if it is known.
+	Why string `json:"why,omitempty"`
+	kubeapi.Capacity
+	// Hints lists the scaling suggestions, each with its remedy.
+	Hints []plan.Finding `json:"hints,omitempty"`
+}
+
+func capacityReport(c *cluster.Cluster, api kubeapi.API) kubeapi.CapacityReport {
+	r := kubeapi.CapacityReport{API: api}
+	for _, h := range c.With(v1alpha1.Worker) {
+		if r.Workers = append(r.Workers, h.Name); len(h.Roles) > 1 {
+			r.Staying = append(r.Staying, h.Name)
+		}
+	}
+	return r
+}
+
+// capacity returns the capacity status, or nil if the API could not be queried.
+func (v *statusData) capacity() *CapacityStatus {
+	if v.apiHost == "" {
+		return nil
+	}
+	var s CapacityStatus
+	s.Why = v.api.Get(kubeapi.CapacityReport{}.ID(), &s.Capacity)
+	s.Hints = append(pendingHints(v.cluster, s.Pending, s.Workers), idleHints(s.Idle)...)
+	return &s
+}
+
+// Text returns a one-line summary.
+func (s CapacityStatus) Text() string {
+	if s.Why != "" {
+		return "unknown: " + s.Why
+	}
+	text := fmt.Sprintf("%s pending because of insufficient CPU or memory", numberOf(s.Pending.Count(), "Pod"))
+	if s.Pending.Like == "" {
+		text += "; " + numberOf(len(s.Idle), "idle worker")
+	}
+	if s.Pending.Like == "" && s.Examined < s.Workers {
+		text += fmt.Sprintf(" among the %d of %d that were examined", s.Examined, s.Workers)
+	}
+	return text
+}
+
+func numberOf(n int, what string) string {
+	switch n {
+	case 0:
+		return "no " + what + "s"
+	case 1:
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Finding {
+	const add = "\"kubewright node add NAME ADDRESS --apply\""
+	addLike := add + " adds one"
+	if h := c.Host(p.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
+		addLike = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
+			" in the cluster file, and apply"
+	}
+	noWorker, free := "no new worker like the existing ones would help %s",
+		"Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
+	if workers == 0 { // there is no worker to compare with
+		noWorker, free = "no worker is ready and schedulable for %s", "Uncordon or repair workers, or add one: "+add
+	}
+	var hints []plan.Finding
+	for _, of := range []struct {
+		pods            capacity.Pods
+		message, remedy string
+	}{
+		{p.OneWorker, "one more worker like " + p.Like + " would fit %s", addLike},
+		{p.MoreWorkers, "additional workers would fit %s", ""},
+		{p.LargerWorker, "no worker is large enough, even when empty, for %s",
+			"Lower the requests, or add a larger worker: " + add},
+		{p.NoWorker, noWorker, free},
+	} {
+		if of.pods.Count == 0 {
+			continue
+		}
+		const most = 5
+		names := slices.Clone(of.pods.Names[:min(most, len(of.pods.Names))])
+		if more := of.pods.Count - len(names); more > 0 {
+			names = append(names, fmt.Sprintf("and %d more", more))
+		}
+		message := fmt.Sprintf(of.message, numberOf(of.pods.Count, "pending Pod")) + ": " + strings.Join(names, ", ")
+		hints = append(hints, plan.Finding{Message: message, Remedy: of.remedy})
+	}
+	return hints
+}
+
+func idleHints(idle []capacity.Idle) []plan.Finding {
+	var hints []plan.Finding
+	for _, w := range idle {
+		message := "the worker is idle: it runs only DaemonSet Pods"
+		if w.Pods > 0 {
+			message = fmt.Sprintf("the worker is idle: %d%% of its capacity is requested, and the other workers "+
+				"have space for its %s",
+				w.Percent, numberOf(w.Pods, "Pod"))
+		}
+		hints = append(hints, plan.Finding{Host: w.Name, Message: message,
+			Remedy: "\"kubewright node remove " + w.Name + " --apply\" drains and removes it"})
+	}
+	return hints
+}

@@ -1,0 +1,48 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
+)
+
+// Watch collects the status repeatedly over the same connections, pausing for the given interval. It calls the begin
+// callback before each refresh and the show callback with the result. Unreachable hosts, including those that were
+// never reachable, are reconnected in the background without delaying a refresh. Watch returns when ctx is done or the
+// show callback fails.
+func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin func(), show func(Status) error) error {
+	trying, stop := context.WithCancel(ctx)
+	var tries errgroup.Group
+	tries.SetLimit(fleet.MaxHandshakes)
+	defer func() {
+		stop()
+		_ = tries.Wait() // connection errors are stored per host
+	}()
+	for {
+		begin()
+		status, err := Collect(ctx, s)
+		if err != nil {
+			return err
+		}
+		if err := show(status); err != nil {
+			return err
+		}
+		if err := s.Fleet().Retry(trying, &tries); err != nil {
+			return err
+		}
+		timer := time.NewTimer(every)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return ctx.Err()
+		}
+		if err := s.Fleet().RefreshFacts(ctx); err != nil {
+			return err
+		}
+	}
+}

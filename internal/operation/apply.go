@@ -1,0 +1,118 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+)
+
+// Apply makes the cluster match the cluster file.
+type Apply struct {
+	// File is the raw content of the cluster file, to be stored on the control planes. If it is nil, no file is stored.
+	File []byte
+	// Components produces the steps. If it is nil, only the cluster's ID and inventory are written.
+	Components all.Components
+	// Kubernetes is the desired Kubernetes version, or empty if none was requested.
+	Kubernetes string
+	// Bundles lists all available bundles, newest first.
+	Bundles []*bundle.Bundle
+
+	// A restore sets clusterID, and restoring until the API servers run again, then restored.
+	clusterID string
+	restoring *component.Restore
+	restored  *component.Restored
+}
+
+// Needs implements Operation.
+func (a Apply) Needs() engine.Needs {
+	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Keys: a.Components != nil, Rotations: true,
+		Preflight: &engine.Preflight{Kubernetes: a.Kubernetes, Bundles: a.Bundles}}
+}
+
+// Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
+func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
+	c := v.Cluster
+	var interrupted []plan.Finding
+	if a.restoring == nil && a.restored == nil {
+		interrupted = preflight.InterruptedRestore(c, v.Hosts)
+	}
+	steps := inventory.IdentitySteps(c, v.Hosts, v.ID)
+	var ofComponents []plan.Finding
+	if a.Components != nil {
+		var more []plan.Step
+		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: v.Keys,
+			External: v.External, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
+			FirstStep: inventory.IdentityStep})
+		steps = append(steps, more...)
+	}
+	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
+	known, ofInventory := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
+	records, err := inventory.Steps(c, v.Hosts, v.Leaving, known, steps)
+	if err != nil {
+		return engine.Round{}, err
+	}
+	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
+	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep, Reversible: !upgrade.ChangesMinor(c, v.Hosts),
+		Urgent: v.Keys.Compromised}
+	if v.Keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
+		whole.Only = authority.RecordStep
+	}
+	steps, ofFiles := all.DropConflictingFiles(c, steps)
+	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}
+	// The warning about removing many hosts comes early, so that it is not overlooked.
+	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
+		ofInventory, ofFiles, v.Preflight)
+	for i, g := range r.Groups {
+		if whole.Urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
+			r.Groups[i].StopAfter = g.AtOnce + 1
+		}
+	}
+	return r, nil
+}
+
+// coveredHosts returns the hosts in the cluster file, and the departing hosts that have steps.
+func coveredHosts(v engine.Snapshot, steps []plan.Step) (names []string) {
+	for _, h := range v.Cluster.Hosts {
+		names = append(names, h.Name)
+	}
+	for _, l := range v.Leaving {
+		if l.Host != nil && slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Host == l.Name }) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// Run takes the host locks, then plans and runs repeatedly until no changes remain. It calls the ask callback to
+// confirm the first plan. It returns the components, such as a network plugin, that the user still has to install.
+func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]plan.Finding, error) {
+	var last engine.Snapshot
+	err := s.Lock(ctx)
+	if err == nil {
+		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Verify: verifyPodNetwork(s)})
+	}
+	return last.ToInstall, s.FinalError(ctx, err)
+}
+
+// verifyPodNetwork returns a hook that tests the Pod network.
+func verifyPodNetwork(s *engine.Session) func(context.Context, map[string]bool, bool) error {
+	return func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
+		err := status.AwaitPodNetwork(ctx, s, changed)
+		if broken, ok := errors.AsType[*status.PodNetworkError](err); ok {
+			broken.WayBack = canRollBack
+		}
+		return err
+	}
+}

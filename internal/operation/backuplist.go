@@ -1,0 +1,220 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// Newest can be passed instead of a backup's name to select the newest backup.
+const Newest = "newest"
+
+// KeptBackup describes a backup and the places that store it.
+type KeptBackup struct {
+	backup.Info
+	// Verdict is the result of verifying the signature of the backup's metadata.
+	Verdict backup.Verdict `json:"verification"`
+	// Hosts names the control planes that have a local copy. Stores names the backup stores of the cluster file that
+	// have a copy.
+	Hosts  []string `json:"hosts,omitempty"`
+	Stores []string `json:"stores,omitempty"`
+
+	trust backup.Trust // the trust settings that produced Verdict
+}
+
+// Where returns a comma-separated list of the hosts and stores that have the backup.
+func (k KeptBackup) Where() string { return strings.Join(slices.Concat(k.Hosts, k.Stores), ", ") }
+
+// Check verifies that an opened archive is this backup and that it comes from this cluster.
+func (k KeptBackup) Check(a *backup.Archive) (warning string, err error) {
+	return k.trust.CheckListed(a, k.Info)
+}
+
+func (k KeptBackup) selectable() bool { return k.trust.Selectable(k.Verdict) }
+
+// ListBackups lists the backups on control planes and in stores, and returns a reason for each place that could not be
+// queried. The backups that "newest" may select come first, then all others; each group is sorted from new to old.
+// Stores are queried from the workstation.
+func ListBackups(ctx context.Context, s *engine.Session) (all []KeptBackup, unreachable []string) {
+	return listBackupsWithKeys(ctx, s, backup.KeyFile{})
+}
+
+func listBackupsWithKeys(ctx context.Context, s *engine.Session, keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
+	reports, unreachable := backupReports(ctx, s)
+	trust := keys.Trust()
+	var copies []KeptBackup
+	for _, r := range reports {
+		if r.Signer != "" {
+			trust.Signers = append(trust.Signers, r.Signer)
+		}
+		trust.Signing = trust.Signing || r.Signing
+		for _, i := range r.Backups {
+			copies = append(copies, KeptBackup{Info: i, Hosts: []string{r.host}})
+		}
+	}
+	for _, store := range s.Cluster().Stores {
+		list, err := backups.StoreOf(store).List(ctx)
+		if err != nil {
+			unreachable = append(unreachable, err.Error())
+			continue
+		}
+		for _, i := range list {
+			if i.Cluster == s.Cluster().Name {
+				copies = append(copies, KeptBackup{Info: i, Stores: []string{store.Name}})
+			}
+		}
+	}
+	return mergeBackups(copies, trust), unreachable
+}
+
+// backupReport is a control plane's report of its backups.
+type backupReport struct {
+	host string
+	etcdmember.BackupsFound
+}
+
+// backupReports queries all control planes, and returns a reason for each that fails.
+func backupReports(ctx context.Context, s *engine.Session) (reports []backupReport, unreachable []string) {
+	report := backups.Report(s.Cluster())
+	hosts, missing := s.FileHosts()
+	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
+		if _, answered := hosts[h.Name]; !answered {
+			unreachable = append(unreachable, missing[h.Name])
+			continue
+		}
+		r := backupReport{host: h.Name}
+		client, err := s.Fleet().Connected(ctx, h.Name)
+		if err == nil {
+			var found resource.Found
+			if found, err = client.Look(ctx, []resource.Report{report}); err == nil {
+				if why := found.Get(report.ID(), &r.BackupsFound); why != "" {
+					err = errors.New(why)
+				}
+			}
+		}
+		if err != nil {
+			unreachable = append(unreachable, h.Name+": "+err.Error())
+			continue
+		}
+		reports = append(reports, r)
+	}
+	return reports, unreachable
+}
+
+// BackupSigner returns the public key that verifies the cluster's backups.
+func BackupSigner(ctx context.Context, s *engine.Session) (backup.Signer, error) {
+	reports, unreachable := backupReports(ctx, s)
+	for _, r := range reports {
+		if r.Signing && r.Signer != "" {
+			return r.Signer, nil
+		}
+	}
+	if len(reports) == 0 {
+		return "", fmt.Errorf("no control plane is reachable: %s", strings.Join(unreachable, "; "))
+	}
+	return "", errors.New("the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
+}
+
+// mergeBackups verifies the copies of backups and returns one entry per name, in the order of Session.Backups. Among
+// copies with the same name, only those with the best verdict count, so a forged copy cannot hide a real one.
+func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
+	for i := range copies {
+		v := trust.Verify(copies[i].Info)
+		copies[i].Verdict = v
+		trust.Signing = trust.Signing || v == backup.Verified || v == backup.Unverified
+	}
+	rank := func(k KeptBackup) int {
+		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Unsigned, backup.Invalid},
+			k.Verdict)
+	}
+	slices.SortStableFunc(copies, func(a, b KeptBackup) int { return cmp.Compare(rank(a), rank(b)) })
+	var all []KeptBackup
+	for _, c := range copies {
+		at := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == c.Name })
+		if at < 0 {
+			c.trust = trust
+			all = append(all, c)
+			continue
+		}
+		k := &all[at]
+		if c.Verdict != k.Verdict {
+			continue
+		}
+		k.Hosts, k.Stores = append(k.Hosts, c.Hosts...), append(k.Stores, c.Stores...)
+		if k.Test == nil || c.Test != nil && c.Test.Time.After(k.Test.Time) {
+			k.Test = c.Test
+		}
+	}
+	// Once a signed backup exists, unsigned backups cannot be chosen as "newest", so this order puts the eligible
+	// backups first.
+	slices.SortStableFunc(all, func(a, b KeptBackup) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), backup.Newer(a.Info, b.Info))
+	})
+	return all
+}
+
+// FindBackup finds a backup by its name, or the newest one for Newest. It refuses a backup with an invalid signature.
+func FindBackup(ctx context.Context, s *engine.Session, name string) (KeptBackup, error) {
+	return FindBackupWithKeys(ctx, s, name, backup.KeyFile{})
+}
+
+// FindBackupWithKeys is like Backup, but also trusts the signers in the user's key file.
+func FindBackupWithKeys(ctx context.Context, s *engine.Session, name string, keys backup.KeyFile) (KeptBackup, error) {
+	all, unreachable := listBackupsWithKeys(ctx, s, keys)
+	if name == Newest && len(all) > 0 {
+		k, warning, err := newestBackup(all)
+		warnAboutBackup(s, warning)
+		return k, err
+	}
+	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {
+	case i >= 0 && all[i].Verdict == backup.Invalid:
+		return KeptBackup{}, backup.InvalidSignature(name)
+	case i >= 0:
+		return all[i], nil
+	case len(unreachable) > 0:
+		return KeptBackup{}, fmt.Errorf("backup %s not found; these locations could not be queried: %s", name,
+			strings.Join(unreachable, "; "))
+	}
+	return KeptBackup{}, fmt.Errorf("backup %s not found; \"kubewright backup list\" shows the available backups", name)
+}
+
+// newestBackup selects the newest backup from a non-empty list sorted by mergeBackups. The warning names a backup that
+// claims to be newer but was skipped because it has no valid signature.
+func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err error) {
+	newest = all[0]
+	if !newest.selectable() {
+		return KeptBackup{}, "", errors.New("cannot select the newest backup: no backup has a valid signature from " +
+			"this cluster; name an unsigned backup from \"kubewright backup list\", or run \"kubewright backup " +
+			"now\"")
+	}
+	for _, k := range all[1:] {
+		if k.Verdict == backup.Unverified && k.Signer != newest.Signer {
+			return KeptBackup{}, "", fmt.Errorf("cannot select the newest backup: %s and %s are signed by "+
+				"different keys, and the cluster's signer is unknown. One may be forged; name the backup to use",
+				newest.Name, k.Name)
+		}
+		if warning == "" && !k.selectable() && backup.Newer(k.Info, newest.Info) < 0 {
+			warning = fmt.Sprintf("skipping backup %s in %s, which has no valid signature from this cluster; using %s",
+				k.Name, k.Where(), newest.Name)
+		}
+	}
+	return newest, warning, nil
+}
+
+// warnAboutBackup emits the warning unless it is empty.
+func warnAboutBackup(s *engine.Session, warning string) {
+	if warning != "" {
+		s.Fleet().Event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
+	}
+}

@@ -1,0 +1,70 @@
+package operation
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+func TestClusterKeyPath(t *testing.T) {
+	if backup.ClusterKeyPath != credential.BackupKey {
+		t.Errorf("backups derive their signer from %s, but hosts have %s", backup.ClusterKeyPath, credential.BackupKey)
+	}
+}
+
+func TestNewestBackup(t *testing.T) {
+	newKey := func() *backup.SigningKey {
+		content, err := pki.NewBackupKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		key, err := backup.DeriveSigningKey(content)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &key
+	}
+	ours, other := newKey(), newKey()
+	stored := func(store string, revision int64, key *backup.SigningKey) KeptBackup {
+		i := backup.Info{Name: fmt.Sprint("b", revision), Revision: revision}
+		if key != nil {
+			var err error
+			if i, err = key.Sign(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return KeptBackup{Info: i, Stores: []string{store}}
+	}
+	before := backup.Trust{Signers: []backup.Signer{ours.Signer()}}
+	signing := backup.Trust{Signers: before.Signers, Signing: true}
+	for _, c := range []struct {
+		name   string
+		trust  backup.Trust
+		copies []KeptBackup
+		want   string
+	}{
+		{"not signing yet", before, []KeptBackup{stored("a", 1, nil), stored("a", 2, nil)}, "b2 in a; ; <nil>"},
+		{"only unsigned ones", signing, []KeptBackup{stored("a", 1, nil)}, "no backup has a valid signature"},
+		{"only invalid ones", before, []KeptBackup{stored("a", 1, other)}, "no backup has a valid signature"},
+		{"an older unsigned one", signing, []KeptBackup{stored("a", 1, nil), stored("a", 2, ours)}, "b2 in a; ; <nil>"},
+		{"a newer unsigned one", signing, []KeptBackup{stored("a", 9, nil), stored("a", 2, ours)},
+			"b2 in a; skipping backup b9"},
+		{"a newer invalid one", before, []KeptBackup{stored("a", 9, other), stored("a", 2, nil)},
+			"b2 in a; skipping backup b9"},
+		{"a forged copy", signing, []KeptBackup{stored("a", 2, other), stored("b", 2, ours), stored("c", 2, nil),
+			stored("d", 2, ours)}, "b2 in b, d; ; <nil>"},
+		{"an old key file", backup.Trust{}, []KeptBackup{stored("a", 9, nil), stored("a", 1, ours),
+			stored("a", 2, ours)}, "b2 in a; skipping backup b9"},
+		{"an old key file and two signers", backup.Trust{}, []KeptBackup{stored("a", 9, other), stored("a", 2, ours)},
+			"signed by different keys"},
+	} {
+		k, warning, err := newestBackup(mergeBackups(c.copies, c.trust))
+		if got := fmt.Sprintf("%s in %s; %s; %v", k.Name, k.Where(), warning, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/engine"
+)
+
+// OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server
+// until use returns.
+func OpenBackup(ctx context.Context, s *engine.Session, name string, use func(name string, kubeconfig []byte) error) error {
+	k, err := FindBackup(ctx, s, name)
+	if err != nil {
+		return err
+	}
+	hosts, store := backupSource(s, k)
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	var useErr error
+	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) error {
+		return client.OpenBackup(ctx, store, k.Name, s.Holder(), said, func(past agent.OpenBackup) {
+			useErr = withTunnel(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
+			done()
+		})
+	})
+	if useErr != nil {
+		return useErr
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil // the backup was closed normally
+	}
+	return err
+}
+
+// withTunnel forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
+func withTunnel(ctx context.Context, client *agent.Client, opened agent.OpenBackup,
+	use func(kubeconfig []byte) error) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	kubeconfig, err := opened.Credentials.Kubeconfig(l.Addr().String())
+	if err != nil {
+		return errors.Join(err, l.Close())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var tunnels sync.WaitGroup
+	tunnels.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			// on error, the local client sees its connection close
+			tunnels.Go(func() { _ = client.Tunnel(ctx, opened.Server, c) })
+		}
+	})
+	err = errors.Join(use(kubeconfig), l.Close())
+	cancel()
+	tunnels.Wait()
+	return err
+}

@@ -1,0 +1,155 @@
+package operation
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/host/backup"
+)
+
+// onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one.
+func onFirstWorkingHost(ctx context.Context, s *engine.Session, hosts []string, do func(client *agent.Client,
+	said func(string)) error) error {
+	var failed []error
+	for _, name := range hosts {
+		client, err := s.Fleet().Connected(ctx, name)
+		if err == nil {
+			err = do(client, func(text string) {
+				s.Fleet().Event(event.Event{Kind: event.Note, Host: name, Message: text})
+			})
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		failed = append(failed, fmt.Errorf("%s: %w", name, err))
+	}
+	if len(failed) == 0 {
+		return errors.New("no control plane is reachable")
+	}
+	return errors.Join(failed...)
+}
+
+// reachableControlPlanes returns the names of the control planes that are reachable.
+func reachableControlPlanes(s *engine.Session) []string {
+	hosts, _ := s.FileHosts()
+	var names []string
+	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
+		if _, answered := hosts[h.Name]; answered {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
+// gives the reason.
+func TakeBackup(ctx context.Context, s *engine.Session) (info backup.Info, uncopied string, err error) {
+	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s),
+		func(client *agent.Client, said func(string)) (err error) {
+			info, uncopied, err = client.TakeBackup(ctx, said)
+			return err
+		})
+	return info, uncopied, err
+}
+
+// TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
+// name is empty, it tests the newest backup of each location.
+func TestBackup(ctx context.Context, s *engine.Session, name string) error {
+	hosts, store := reachableControlPlanes(s), ""
+	if name != "" {
+		k, err := FindBackup(ctx, s, name)
+		if err != nil {
+			return err
+		}
+		name = k.Name
+		hosts, store = backupSource(s, k)
+	}
+	var bad string
+	err := onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) (err error) {
+		bad, err = client.TestBackup(ctx, store, name, said)
+		return err
+	})
+	if err == nil && bad != "" {
+		return errors.New(bad)
+	}
+	return err
+}
+
+// backupSource returns the control planes that can read a backup. If no control plane has a local copy, it also returns
+// the store to read from.
+func backupSource(s *engine.Session, k KeptBackup) (hosts []string, store string) {
+	if len(k.Hosts) > 0 {
+		return k.Hosts, ""
+	}
+	return reachableControlPlanes(s), k.Stores[0]
+}
+
+// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy.
+// Before each attempt it obtains a new writer from the function "to".
+func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (io.Writer, error)) error {
+	var failed []error
+	attempt := func(from string, get func(io.Writer) error) bool {
+		w, err := to()
+		if err == nil {
+			sum := sha256.New()
+			err = get(io.MultiWriter(w, sum))
+			if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); err == nil && got != k.Digest {
+				err = fmt.Errorf("the copy of %s is corrupt: its digest is %s, expected %s", k.Name, got, k.Digest)
+			}
+		}
+		if err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", from, err))
+		}
+		return err == nil || ctx.Err() != nil
+	}
+	for _, host := range k.Hosts {
+		if attempt(host, func(w io.Writer) error {
+			client, err := s.Fleet().Connected(ctx, host)
+			if err != nil {
+				return err
+			}
+			return client.BackupFile(ctx, "", k.Name, w)
+		}) {
+			return ctx.Err()
+		}
+	}
+	for _, store := range s.Cluster().Stores {
+		if slices.Contains(k.Stores, store.Name) && attempt(store.Name, func(w io.Writer) error {
+			r, err := backups.StoreOf(store).Open(ctx, k.Name)
+			if err != nil {
+				return err
+			}
+			_, err = io.Copy(w, r)
+			return errors.Join(err, r.Close())
+		}) {
+			return ctx.Err()
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// RecoverObject re-creates a deleted object from a backup.
+func RecoverObject(ctx context.Context, s *engine.Session, name string, w backup.Wanted) (made []string, err error) {
+	k, err := FindBackup(ctx, s, name)
+	if err != nil {
+		return nil, err
+	}
+	hosts, store := backupSource(s, k)
+	// Try only one host, because the API server would give every host the same answer.
+	err = onFirstWorkingHost(ctx, s, hosts[:min(1, len(hosts))],
+		func(client *agent.Client, said func(string)) (err error) {
+			made, err = client.RecoverObject(ctx, store, k.Name, w, s.Holder(), said)
+			return err
+		})
+	return made, err
+}

@@ -1,0 +1,268 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// round holds the state that the test's safety rules need while one plan is running.
+type round struct {
+	*build
+	// missing holds the hosts that were unreachable when the plan was made.
+	missing map[string]string
+	// The failed field holds the steps that failed or were skipped. The repairs field holds the steps whose health
+	// probes failed during planning.
+	failed, repairs map[plan.StepID]bool
+	// disrupted holds, for each service, the hosts on which a step stopped it while it was ready.
+	disrupted map[string][]string
+}
+
+// apply plans and runs until nothing is left, by the same rules as Session.apply.
+func (w *clusterModel) apply() error {
+	var last run.Result
+	var announced plan.Announcement
+	ctx := w.t.Context()
+	for _, f := range w.faults {
+		if f.kind == applyIsKilled {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, w.start.Add(f.at))
+			defer cancel()
+		}
+	}
+	for i := range engine.maxRounds {
+		p := w.plan()
+		if i == 0 {
+			announced = p.Announcement()
+		}
+		if p.Problems = append(p.Problems, announced.Exceeded(p)...); p.Empty() {
+			return nil
+		}
+		time.Sleep(time.Minute) // simulate the time that the user takes to read the plan
+		var err error
+		last, err = run.Run(ctx, p, run.Options{Host: w.connect, Events: w.record, Broken: last.Broken})
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil || last.Interrupted {
+			w.violation("the engine left steps waiting: %v", err)
+		}
+		if last.Done == 0 || engine.hasPermanentFailure(last) {
+			return &engine.IncompleteError{Plan: p, Result: last}
+		}
+	}
+	return errors.New("too many rounds")
+}
+
+func (w *clusterModel) plan() *plan.Plan {
+	hosts, leaving, missing := w.observeFacts()
+	b := w.build(w.t, hosts, leaving)
+	w.round = round{build: b, missing: missing, failed: map[plan.StepID]bool{}, repairs: map[plan.StepID]bool{},
+		disrupted: map[string][]string{}}
+	in := plan.Input{Steps: b.steps, Groups: all.Groups(w.input.Cluster), Problems: b.findings, Missing: missing,
+		Hosts: slices.Sorted(maps.Keys(b.byHost)), Found: map[string]plan.Difference{}}
+	var comparison plan.Comparison
+	for _, host := range in.Hosts {
+		if !w.lost(host) {
+			in.Found[host] = comparison.Compare(b.byHost[host], w.observe(host, b.byHost[host]))
+		}
+	}
+	p, err := plan.Make(in)
+	if err != nil {
+		w.t.Fatalf("%v\n%s", err, w.history())
+	}
+	for _, s := range p.Graph {
+		w.round.failed[s.StepID] = w.lost(s.Host)
+		if w.faults == nil && !slices.Contains(w.planned, s.StepID) {
+			w.planned = append(w.planned, s.StepID)
+		}
+	}
+	for _, s := range p.Steps {
+		w.round.repairs[s.StepID] = len(s.Unhealthy) > 0
+	}
+	w.note("plan: %+v", p.Counts())
+	return p
+}
+
+// connect fails for a lost host, and for all hosts once the run has lost the locks of most control-plane and etcd
+// hosts.
+func (w *clusterModel) connect(_ context.Context, host string) (run.Host, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.lost(host) {
+		return nil, &agent.LostError{Host: host, Err: errors.New("no route to host")}
+	}
+	core := w.input.Cluster.CoreHosts()
+	if 2*len(slices.DeleteFunc(slices.Clone(core), func(h v1alpha1.Host) bool { return w.lost(h.Name) })) <= len(core) {
+		return nil, &agent.LostError{Host: "the run", Err: errors.New("the locks are lost")}
+	}
+	return modelHost{w, host}, nil
+}
+
+func (w *clusterModel) record(v event.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	id := plan.StepID{Host: v.Host, Name: v.Step}
+	switch v.Kind {
+	case event.StepStarted:
+		w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
+	case event.StepFailed, event.StepSkipped:
+		w.round.failed[id] = true
+	}
+	w.note("%s %s %s%s", v.Kind, id, v.Message, v.Error)
+}
+
+func (w *clusterModel) note(format string, args ...any) {
+	w.log = append(w.log, fmt.Sprintf("%9s ", time.Since(w.start).Round(time.Millisecond))+fmt.Sprintf(format, args...))
+}
+
+func (w *clusterModel) history() string { return strings.Join(w.log, "\n") }
+
+func (w *clusterModel) violation(format string, args ...any) {
+	if !w.t.Failed() {
+		w.t.Errorf("%s\nVIOLATION: %s", w.history(), fmt.Sprintf(format, args...))
+	}
+}
+
+// checkPrerequisites fails the test if a step does something disruptive although one of its prerequisite steps has
+// failed.
+func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
+	for id := range w.round.before[step] {
+		if w.round.failed[id] {
+			w.violation("%s %s, although its prerequisite %s did not succeed", step, harm, id)
+		}
+	}
+}
+
+// checkStop enforces that a ready service stops only if its quorum survives, and on one host at a time.
+func (w *clusterModel) checkStop(step plan.StepID, service string) {
+	host := step.Host
+	if !w.ready(host, service) {
+		return
+	}
+	if !w.round.repairs[step] {
+		w.checkPrerequisites(step, "stops "+service)
+	}
+	var peers []string
+	needed := 0
+	switch service {
+	case facts.MainEtcd, facts.EventsEtcd:
+		peers = w.voters(service)
+		needed = min(len(peers)/2+1, len(peers)-1)
+	case apiServer:
+		peers = slices.Collect(maps.Keys(w.machines))
+		needed = min(1, len(w.input.Cluster.With(v1alpha1.ControlPlane))-1)
+	default:
+		return
+	}
+	if n := countHosts(peers, func(peer string) bool { return peer != host && w.ready(peer, service) }); n < needed {
+		w.violation("%s stops %s while it is ready on only %d other hosts", step, service, n)
+	}
+	for _, other := range w.round.disrupted[service] {
+		if other != host && w.machines[other].restarting[service] {
+			w.violation("%s stops %s while it is restarting on %s", step, service, other)
+		}
+	}
+	w.round.disrupted[service] = append(w.round.disrupted[service], host)
+}
+
+// drains reports whether the plan drains a node that stays in the cluster.
+func (w *clusterModel) drains(node string) bool {
+	return slices.ContainsFunc(w.round.steps, func(s plan.Step) bool {
+		return s.Until != plan.StepID{} && s.Member() == node
+	})
+}
+
+// checkDrained fails the test if a step runs on a node that the plan promised to drain first but that has not been
+// drained.
+func (w *clusterModel) checkDrained(step plan.StepID) {
+	if w.drains(step.Host) && !w.machines[step.Host].drained {
+		w.violation("%s runs, but the node is not drained", step)
+	}
+}
+
+// checkDrain enforces that working nodes of one host group are drained one at a time; the test clusters are too small
+// for parallel drains. A node that an earlier run finished only has to be uncordoned, and does not count.
+func (w *clusterModel) checkDrain(step plan.StepID, node string) {
+	w.checkPrerequisites(step, "drains a node")
+	h := w.input.Cluster.Host(node)
+	if h == nil || !w.ready(node, systemd.KubeletUnit) {
+		return
+	}
+	for _, other := range w.input.Cluster.Hosts {
+		if other.Name != node && cluster.GroupOf(other) == cluster.GroupOf(*h) && w.machines[other.Name].drained &&
+			w.ready(other.Name, systemd.KubeletUnit) && w.drains(other.Name) {
+			w.violation("%s runs while %s is drained", step, other.Name)
+		}
+	}
+}
+
+// checkSkew fails the test if a node changes its minor version while a control plane is unreachable. That control plane
+// may come back with an older API server.
+func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
+	c := w.input.Cluster
+	if from == "" || upgrade.Minor(from) == upgrade.Minor(to) || !c.IsNode(*c.Host(step.Host)) {
+		return
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if w.round.missing[h.Name] != "" {
+			w.violation("%s upgrades to %s while %s is unreachable", step, to, h.Name)
+		}
+	}
+}
+
+// checkDeletion enforces that an etcd member's manifest and data are deleted last, and only after the member's removal
+// was confirmed.
+func (w *clusterModel) checkDeletion(host, etcd string) {
+	m := w.machines[host]
+	switch {
+	case w.member(etcd, host) >= 0:
+		w.violation("%s is deleted on %s, whose member is still listed", etcd, host)
+	case m.data[etcd] && !m.released[etcd]:
+		w.violation("%s is deleted on %s without proof that its member is gone", etcd, host)
+	}
+}
+
+// converge fails the test unless an apply without injected faults succeeded and reached the state in the cluster file.
+func (w *clusterModel) converge(err error) {
+	if err != nil {
+		w.violation("apply does not converge: %v", err)
+	}
+	c := w.input.Cluster
+	for _, e := range c.EtcdClusters() {
+		if got := w.voters(e.Name); len(got) != len(e.Hosts) || countHosts(got, e.HasHost) != len(got) {
+			w.violation("%s ends with the voters %v", e.Name, got)
+		}
+	}
+	for _, h := range c.Hosts {
+		m := w.machines[h.Name]
+		if m.drained || c.IsNode(h) && !m.registered || m.data[facts.MainEtcd] != c.HasMember(h) {
+			w.violation("%s ends drained: %t, registered: %t, with data of %v", h.Name, m.drained, m.registered, m.data)
+		}
+		for _, service := range m.services() {
+			if !w.ready(h.Name, service) {
+				w.violation("%s ends with an unhealthy %s", h.Name, service)
+			}
+		}
+	}
+	if testing.Verbose() && !w.t.Failed() {
+		w.t.Log("\n" + w.history())
+	}
+}

@@ -1,0 +1,338 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// modelHost simulates the agent on a host. It lacks the agent's own protection of etcd data, so that the order of steps
+// is tested without that safety net.
+type modelHost struct {
+	w    *clusterModel
+	name string
+}
+
+func (modelHost) Finish() {}
+
+func (h modelHost) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
+	h.w.mu.Lock()
+	defer h.w.mu.Unlock()
+	if h.w.lost(h.name) {
+		return nil, &agent.LostError{Host: h.name, Err: errors.New("connection reset")}
+	}
+	return h.w.unhealthy(h.name, probes), nil
+}
+
+func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) error {
+	return h.act(s.StepID, func(a *action) error {
+		for _, r := range s.Resources {
+			o, differs := h.w.observeResource(h.name, r)
+			switch unit, _ := r.(systemd.Unit); {
+			case o.State == resource.Unknown:
+				return errors.New(o.Reason)
+			case differs, slices.ContainsFunc(unit.RestartOn, func(id resource.ID) bool { return a.changed[id] }):
+				a.changed[r.ID()] = true
+				if err := a.apply(r); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (h modelHost) Remove(_ context.Context, ids []resource.ID, _ func(agent.Progress)) error {
+	return h.act(plan.StepID{Host: h.name, Name: plan.CleanUp}, func(a *action) error {
+		for _, id := range ids {
+			a.remove(id)
+		}
+		return nil
+	})
+}
+
+func (h modelHost) Reset(context.Context, func(agent.Progress)) error {
+	return h.act(plan.StepID{Host: h.name, Name: "reset"}, func(a *action) error {
+		a.checkPrerequisites(a.step, "resets the host")
+		if a.m.registered && !a.m.drained {
+			a.violation("%s runs, but the node is not drained", a.step)
+		}
+		for _, id := range slices.Clone(a.m.owned) {
+			a.remove(id)
+		}
+		a.m.facts.Kubernetes, a.m.inactive[systemd.KubeletUnit] = facts.Kubernetes{}, true
+		return nil
+	})
+}
+
+// action is one step in progress. Its effects happen when it starts; the services that it stops come back when it ends.
+type action struct {
+	*clusterModel
+	step    plan.StepID
+	m       *machine
+	changed map[resource.ID]bool
+	stopped []string
+}
+
+func (h modelHost) act(step plan.StepID, do func(*action) error) error {
+	w := h.w
+	w.mu.Lock()
+	a := &action{clusterModel: w, step: step, m: w.machines[h.name], changed: map[resource.ID]bool{}}
+	err := errors.New("injected failure")
+	if !w.hasFault(stepFails, step.Host, step.Name) {
+		err = do(a)
+	}
+	w.mu.Unlock()
+	// Each step takes between 1 and 10 seconds. Steps that ended at the same instant would be ordered by the Go
+	// scheduler.
+	time.Sleep(time.Second + time.Duration(hash(step.String())%uint64(9*time.Second)))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, service := range a.stopped {
+		delete(a.m.restarting, service)
+		a.m.broken[service] = a.m.broken[service] || w.hasFault(changeBreaks, step.Host, step.Name)
+	}
+	if w.lost(h.name) {
+		return &agent.LostError{Host: h.name, Err: errors.New("connection reset")}
+	}
+	return err
+}
+
+func (a *action) stop(services ...string) {
+	for _, service := range services {
+		a.checkStop(a.step, service)
+	}
+	for _, service := range services {
+		a.m.restarting[service], a.restarted[a.step] = true, true
+	}
+	a.stopped = append(a.stopped, services...)
+}
+
+func (a *action) own(id resource.ID) {
+	if !slices.Contains(a.m.owned, id) {
+		a.m.owned = append(a.m.owned, id)
+	}
+}
+
+func (a *action) remove(id resource.ID) {
+	if etcd := etcdOfDataDir(id); etcd != "" {
+		a.checkDeletion(a.step.Host, etcd)
+		delete(a.m.data, etcd)
+	} else if pod := podOf(id); pod != "" {
+		a.removePod(pod)
+	} else if id == dockerID() {
+		a.m.facts.Docker.Bundled = false
+	}
+	a.m.owned = slices.DeleteFunc(a.m.owned, func(other resource.ID) bool { return other == id })
+}
+
+func (a *action) removePod(pod string) {
+	if pod == facts.MainEtcd || pod == facts.EventsEtcd {
+		a.checkDeletion(a.step.Host, pod)
+	}
+	if manifests := a.m.facts.Kubernetes.Manifests; manifests[pod+".yaml"] != "" {
+		a.stop(pod)
+		delete(manifests, pod+".yaml")
+	}
+}
+
+func (a *action) apply(r resource.Resource) error {
+	k := &a.m.facts.Kubernetes
+	if _, destructive := r.(resource.Destructive); destructive {
+		a.checkPrerequisites(a.step, "applies "+r.ID().String())
+	}
+	switch r := r.(type) {
+	case files.File:
+		a.write(r)
+	case files.Directory:
+		a.own(r.ID())
+	case systemd.Unit:
+		a.restart(r)
+	case checkpoint.Valid:
+		a.checkDrained(a.step)
+		k.Checkpoints.CPU = facts.Checkpoint{}
+	case container.RuntimeChanged:
+		a.checkDrained(a.step)
+		a.stop(a.m.services()...)
+		k.Runtime = r.To
+	case container.StaticPodsGone:
+		for _, pod := range r.Names {
+			a.removePod(pod)
+		}
+	case credential.NoCAKey:
+		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
+	case kubeapi.Drain:
+		if r.Returns && !a.ready(r.Node, systemd.KubeletUnit) {
+			return errors.New("the kubelet does not end the evicted Pods")
+		}
+		a.checkDrain(a.step, r.Node)
+		a.machines[r.Node].drained = true
+	case kubeapi.Node:
+		if !a.ready(r.Name, systemd.KubeletUnit) {
+			return errors.New("the kubelet does not report")
+		}
+		if a.drains(r.Name) {
+			a.checkPrerequisites(a.step, "uncordons the node")
+		}
+		a.machines[r.Name].registered, a.machines[r.Name].drained = true, false
+	case kubeapi.NodeAbsent:
+		if a.input.Cluster.Host(r.Name) != nil {
+			a.violation("%s deletes a node of the cluster file", a.step)
+		}
+		a.machines[r.Name].registered = false
+	default:
+		return a.applyToEtcd(r)
+	}
+	return nil
+}
+
+func (a *action) restart(u systemd.Unit) {
+	k := &a.m.facts.Kubernetes
+	var services []string
+	for _, pod := range u.EndFirst {
+		services = append(services, pod.Name)
+	}
+	a.stop(append(services, u.Name)...)
+	delete(a.m.inactive, u.Name)
+	if u.Name == runtimeUnit {
+		if k.Runtime == "" {
+			k.Runtime = v1alpha1.Containerd
+		}
+		return
+	}
+	a.checkDrained(a.step)
+	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
+	if k.Checkpoints != (facts.Checkpoints{}) {
+		wanted := component.Context{Cluster: a.input.Cluster}.Managers()
+		k.Checkpoints = facts.Checkpoints{CPU: facts.Checkpoint{Policy: wanted.CPUPolicy},
+			Memory: facts.Checkpoint{Policy: wanted.MemoryPolicy}, Configured: wanted}
+	}
+}
+
+func (a *action) write(f files.File) {
+	k := &a.m.facts.Kubernetes
+	a.m.files[f.Path] = f.Digest
+	switch f.Path {
+	case facts.KubeletVersionFile:
+		a.checkSkew(a.step, k.KubeletVersion, f.Digest)
+		k.KubeletVersion = f.Digest
+	case facts.FormedFile:
+		k.Formed = true
+	case facts.ExternalFile:
+		k.Formed, k.External = true, a.input.External.Found["cp1"].File[0].Cluster
+	case facts.EventsFormedFile:
+		k.EventsFormed = true
+	case otherWork(plan.StepID{Name: authority.Step}).Path:
+		if h := a.input.Cluster.Host(a.step.Host); slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			k.CAs = cloneOrMake(a.planeCAs)
+		} else if len(k.CAs) == 0 {
+			k.CAs = cloneOrMake(a.workerCAs)
+		}
+	}
+	if pod := podOf(f.ID()); pod != "" {
+		a.writeManifest(pod, f)
+	}
+}
+
+func (a *action) writeManifest(pod string, f files.File) {
+	k, info := &a.m.facts.Kubernetes, a.manifests[f.Digest]
+	if f.EndsFirst.Name != "" {
+		a.stop(f.EndsFirst.Name, pod)
+	} else {
+		a.stop(pod)
+	}
+	k.Manifests[pod+".yaml"] = info.image
+	a.own(f.ID())
+	stored := facts.Etcd{InitialCluster: info.initialCluster, InitialClusterState: info.initialState}
+	switch pod {
+	case apiServer:
+		k.Settings[facts.Emulated], k.Settings[facts.EtcdOverrides] = info.emulated, info.eventsServers
+		a.m.localEtcd = info.local()
+	case facts.MainEtcd:
+		k.Etcd, k.Settings[facts.EtcdKeys] = stored, info.keys
+		a.startMember(pod)
+	case facts.EventsEtcd:
+		k.Events = stored
+		a.startMember(pod)
+	}
+}
+
+// startMember bootstraps an etcd cluster that has no members yet.
+func (a *action) startMember(etcd string) {
+	if e := a.etcdCluster(etcd); len(a.members[etcd]) == 0 {
+		for _, h := range e.Hosts {
+			a.members[etcd] = append(a.members[etcd],
+				facts.EtcdMember{ID: "id-" + h.Name, Name: h.Name, PeerURLs: []string{e.PeerURL(h)}})
+		}
+	}
+	i := a.member(etcd, a.step.Host)
+	if i < 0 {
+		a.violation("%s starts a member that the cluster does not list", a.step)
+		return
+	}
+	a.members[etcd][i].Name, a.m.data[etcd] = a.step.Host, true
+}
+
+// applyToEtcd simulates a resource of package etcdmember, with the same safety checks as the real resource.
+func (a *action) applyToEtcd(r resource.Resource) error {
+	switch r := r.(type) {
+	case etcdmember.Member:
+		etcd := etcdOfClient(r.Client)
+		a.members[etcd] = append(a.members[etcd],
+			facts.EtcdMember{ID: "id-" + r.Name, Learner: true, PeerURLs: []string{r.PeerURL}})
+	case etcdmember.Vote:
+		etcd := etcdOfClient(r.Client)
+		if a.member(etcd, r.Name) < 0 || !a.running(r.Name, etcd) {
+			return errors.New("the learner has not caught up")
+		}
+		a.members[etcd][a.member(etcd, r.Name)].Learner = false
+	case etcdmember.Absent:
+		return a.removeMember(etcdOfClient(r.Client), r.Name)
+	case etcdmember.Retired:
+		if etcd := etcdOfClient(r.Client); !a.quorum(etcd) || a.member(etcd, r.Name) >= 0 {
+			return errors.New("no quorum confirms that the member is gone")
+		}
+		a.m.released[etcdOfClient(r.Client)] = true
+	case etcdmember.Defragmented:
+		a.stop(facts.MainEtcd)
+		a.m.defragmented = true
+	case etcdmember.Disarmed:
+		a.full = false
+	case etcdmember.BackupBefore:
+		a.backup = true
+	}
+	return nil
+}
+
+func (a *action) removeMember(etcd, host string) error {
+	if a.etcdCluster(etcd).HasHost(host) {
+		a.violation("%s removes a member that the cluster file wants and that has its data", a.step)
+	}
+	others := slices.DeleteFunc(a.voters(etcd), func(voter string) bool { return voter == host })
+	if countHosts(others, func(voter string) bool { return a.ready(voter, etcd) }) <= len(others)/2 {
+		return errors.New("the remaining members would have no quorum")
+	}
+	i := a.member(etcd, host)
+	a.members[etcd] = slices.Delete(a.members[etcd], i, i+1)
+	return nil
+}
+
+func (h modelHost) ResetWithData(context.Context, func(agent.Progress)) error {
+	return errors.New("apply must not delete etcd data without proof")
+}

@@ -1,0 +1,334 @@
+package operation
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// The simulated services, besides the two etcd clusters.
+const (
+	apiServer   = "kube-apiserver"
+	scheduler   = "kube-scheduler"
+	runtimeUnit = "containerd.service"
+)
+
+// clusterModel models a cluster: which services run on which host, the members of etcd, and which nodes are drained.
+type clusterModel struct {
+	t *testing.T
+	*scenario
+	trial
+	start time.Time
+
+	mu       sync.Mutex
+	machines map[string]*machine
+	members  map[string][]facts.EtcdMember // by etcd cluster; the ID of a host's member is "id-HOST"
+	leaving  []facts.Leaver
+	full     bool // the main etcd has the alarm NOSPACE
+	backup   bool
+
+	round round
+	log   []string
+	// These fields record what happened in a simulated run, so that the test can choose faults to inject into later
+	// runs.
+	planned           []plan.StepID
+	worked, restarted map[plan.StepID]bool
+	starts            []time.Duration
+}
+
+type machine struct {
+	facts facts.Host
+	// The files field holds the digest of each file. The owned field lists the resources that are pruned once no step
+	// declares them.
+	files map[string]string
+	owned []resource.ID
+	// The data field holds the etcd clusters whose data is on the host. The released field holds those for which the
+	// removal of the host's member was confirmed (etcdmember.Retired).
+	data, released map[string]bool
+	// These sets hold services that are down: units that wait to be started (inactive), services that a running step
+	// has stopped (restarting), and services that a bad change keeps down (broken).
+	inactive, restarting, broken map[string]bool
+	// localEtcd reports whether the API server uses only the member on its own host.
+	localEtcd                         bool
+	registered, drained, defragmented bool
+}
+
+func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
+	w := &clusterModel{t: t, scenario: s, trial: trial{rollout: c.rollout}, start: time.Now(),
+		machines: map[string]*machine{}, members: map[string][]facts.EtcdMember{}, leaving: s.input.Leaving,
+		worked: map[plan.StepID]bool{}, restarted: map[plan.StepID]bool{}}
+	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).AllFacts() {
+		w.machines[name] = newMachine(f)
+		for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
+			if listed := f.Kubernetes.EtcdOf(etcd).Members; listed != nil {
+				w.members[etcd] = slices.Clone(listed)
+			}
+		}
+		w.full = w.full || len(f.Kubernetes.Etcd.Alarms) > 0
+	}
+	hosts, leaving, _ := w.observeFacts()
+	for _, step := range s.build(t, hosts, leaving).steps {
+		if _, exists := s.existing[step.Host]; exists {
+			w.install(step)
+		}
+	}
+	w.faults = c.faults
+	for _, f := range c.faults {
+		if m := w.machines[f.host]; f.kind == stepFails {
+			delete(m.files, otherWork(plan.StepID{Name: f.subject}).Path)
+		}
+	}
+	return w
+}
+
+// newMachine creates a simulated machine and completes its facts, because test scenarios specify only the facts that
+// affect the order of steps.
+func newMachine(f facts.Host) *machine {
+	k := &f.Kubernetes
+	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
+	m := &machine{files: map[string]string{}, data: map[string]bool{}, released: map[string]bool{},
+		restarting: map[string]bool{}, broken: map[string]bool{}, registered: k.Joined,
+		inactive: map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true}, localEtcd: k.Manifests["etcd.yaml"] != ""}
+	if k.Joined || len(k.Manifests) > 0 {
+		m.inactive = map[string]bool{systemd.KubeletUnit: k.Checkpoints.Down}
+		k.KubeletVersion = cmp.Or(k.KubeletVersion, component.APIVersion(f), "v1.37.1")
+		k.Runtime = cmp.Or(k.Runtime, v1alpha1.Containerd)
+	}
+	if api := k.Manifests[apiServer+".yaml"]; api != "" {
+		for _, pod := range component.ControlPlanePods() {
+			k.Manifests[pod+".yaml"] = strings.Replace(api, apiServer, pod, 1)
+		}
+	}
+	if f.Docker.Bundled {
+		m.owned = append(m.owned, dockerID())
+	}
+	for _, name := range slices.Sorted(maps.Keys(k.Manifests)) {
+		pod := strings.TrimSuffix(name, ".yaml")
+		if m.owned = append(m.owned, manifestID(pod)); strings.HasPrefix(pod, "etcd") {
+			m.data[pod], m.owned = true, append(m.owned, dataDirID(pod))
+		}
+	}
+	m.facts = f
+	return m
+}
+
+func dockerID() resource.ID { return systemd.Unit{Name: "docker.service"}.ID() }
+
+func cloneOrMake[V any](m map[string]V) map[string]V {
+	clone := map[string]V{}
+	maps.Copy(clone, m)
+	return clone
+}
+
+// install puts the files of a step on an existing simulated host, except for the files that the test case is about to
+// change.
+func (w *clusterModel) install(step plan.Step) {
+	m := w.machines[step.Host]
+	k := m.facts.Kubernetes
+	for _, r := range step.Resources {
+		f, isFile := r.(files.File)
+		if !isFile {
+			continue
+		}
+		pod, info, outdated := podOf(f.ID()), w.manifests[f.Digest], false
+		switch {
+		case pod != "" && k.Manifests[pod+".yaml"] == "", f.Path == facts.EventsFormedFile && !k.EventsFormed:
+			continue
+		case pod == apiServer:
+			outdated = w.rollout || info.image != k.Manifests[pod+".yaml"] || info.local() != m.localEtcd ||
+				info.emulated != k.Settings[facts.Emulated] || info.eventsServers != k.Settings[facts.EtcdOverrides]
+		case pod != "":
+			outdated = w.rollout || info.image != k.Manifests[pod+".yaml"]
+		case f.Path == checkpoint.Config:
+			outdated = w.rollout || k.Checkpoints != facts.Checkpoints{}
+		case f.Path == container.ConfigPath:
+			outdated = w.rollout
+		}
+		if m.files[f.Path] = f.Digest; outdated {
+			m.files[f.Path] = "outdated"
+		}
+	}
+	m.files[facts.KubeletVersionFile] = k.KubeletVersion
+}
+
+func (i manifestInfo) local() bool { return strings.Contains(i.etcdServers, "127.0.0.1") }
+
+// services returns the names of the services that a host has.
+func (m *machine) services() []string {
+	var names []string
+	if m.facts.Kubernetes.Runtime != "" {
+		names = []string{systemd.KubeletUnit, runtimeUnit}
+	}
+	for _, pod := range []string{facts.MainEtcd, facts.EventsEtcd, apiServer, scheduler} {
+		if m.facts.Kubernetes.Manifests[pod+".yaml"] != "" {
+			names = append(names, pod)
+		}
+	}
+	return names
+}
+
+// hasFault reports whether an injected fault is in effect.
+func (w *clusterModel) hasFault(kind faultKind, host, subject string) bool {
+	return slices.ContainsFunc(w.faults, func(f injection) bool {
+		return f.kind == kind && f.host == host && f.subject == subject && time.Since(w.start) >= f.at
+	})
+}
+
+// heal removes all injected faults.
+func (w *clusterModel) heal() {
+	w.note("the faults are removed")
+	w.faults = nil
+	for _, m := range w.machines {
+		clear(m.broken)
+	}
+}
+
+func (w *clusterModel) lost(host string) bool { return w.hasFault(hostIsLost, host, "") }
+
+// running reports whether the process of a service is running.
+func (w *clusterModel) running(host, service string) bool {
+	m := w.machines[host]
+	if w.lost(host) || m.restarting[service] || m.broken[service] || w.hasFault(serviceIsDown, host, service) {
+		return false
+	}
+	if service == systemd.KubeletUnit || service == runtimeUnit {
+		return !m.inactive[service]
+	}
+	return m.facts.Kubernetes.Manifests[service+".yaml"] != ""
+}
+
+// ready reports whether a service passes its health check.
+func (w *clusterModel) ready(host, service string) bool {
+	if !w.running(host, service) {
+		return false
+	}
+	switch service {
+	case facts.MainEtcd, facts.EventsEtcd:
+		return slices.Contains(w.voters(service), host) && w.quorum(service)
+	case apiServer:
+		if w.machines[host].localEtcd {
+			return w.ready(host, facts.MainEtcd)
+		}
+		return w.input.Cluster.Etcd.External.Wanted() || w.quorum(facts.MainEtcd)
+	}
+	return true
+}
+
+func hostOfMember(m facts.EtcdMember) string { return strings.TrimPrefix(m.ID, "id-") }
+
+// member returns the index of a host's member in an etcd cluster, or -1.
+func (w *clusterModel) member(etcd, host string) int {
+	return slices.IndexFunc(w.members[etcd], func(m facts.EtcdMember) bool { return hostOfMember(m) == host })
+}
+
+func (w *clusterModel) voters(etcd string) (hosts []string) {
+	for _, m := range w.members[etcd] {
+		if !m.Learner {
+			hosts = append(hosts, hostOfMember(m))
+		}
+	}
+	return hosts
+}
+
+func (w *clusterModel) quorum(etcd string) bool {
+	voters := w.voters(etcd)
+	return countHosts(voters, func(host string) bool { return w.running(host, etcd) }) > len(voters)/2
+}
+
+func (w *clusterModel) apiReady() bool {
+	for host := range w.machines {
+		if w.ready(host, apiServer) {
+			return true
+		}
+	}
+	return false
+}
+
+func countHosts(hosts []string, matches func(string) bool) (n int) {
+	for _, host := range hosts {
+		if matches(host) {
+			n++
+		}
+	}
+	return n
+}
+
+// observeFacts returns the facts of the hosts in the cluster file, the hosts being removed, and the unreachable hosts.
+func (w *clusterModel) observeFacts() (hosts map[string]facts.Host, leaving []facts.Leaver, missing map[string]string) {
+	hosts, missing = map[string]facts.Host{}, map[string]string{}
+	for _, h := range w.input.Cluster.Hosts {
+		if w.lost(h.Name) {
+			missing[h.Name] = "no route to host"
+		} else {
+			hosts[h.Name] = w.factsOf(h.Name)
+		}
+	}
+	for _, l := range w.leaving {
+		m := w.machines[l.Name]
+		if !m.registered && w.member(facts.MainEtcd, l.Name) < 0 && (len(m.owned) == 0 || w.lost(l.Name)) {
+			continue
+		}
+		if l.Host = new(w.factsOf(l.Name)); w.lost(l.Name) {
+			l.Host, l.Unreachable = nil, "no route to host"
+		}
+		leaving = append(leaving, l)
+	}
+	w.leaving = leaving // a removed host is dropped from the inventory
+	return hosts, leaving, missing
+}
+
+func (w *clusterModel) factsOf(host string) facts.Host {
+	f := w.machines[host].facts
+	k := &f.Kubernetes
+	k.Manifests, k.Settings, k.CAs = maps.Clone(k.Manifests), maps.Clone(k.Settings), maps.Clone(k.CAs)
+	k.Kubelet, k.API = w.ready(host, systemd.KubeletUnit), w.ready(host, apiServer)
+	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
+	k.Checkpoints.Down = k.Checkpoints != facts.Checkpoints{} && !k.Kubelet
+	k.Etcd, k.Events = w.etcdFacts(host, facts.MainEtcd), w.etcdFacts(host, facts.EventsEtcd)
+	return f
+}
+
+func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
+	m := w.machines[host]
+	e := facts.Etcd{Data: m.data[etcd], Log: m.data[etcd]}
+	if m.facts.Kubernetes.Manifests[etcd+".yaml"] == "" {
+		return e
+	}
+	stored := m.facts.Kubernetes.EtcdOf(etcd)
+	e.InitialCluster, e.InitialClusterState = stored.InitialCluster, stored.InitialClusterState
+	i := w.member(etcd, host)
+	if i < 0 || !w.running(host, etcd) {
+		e.Unhealthy = "connection refused"
+		return e
+	}
+	if e.ID, e.Learner = w.members[etcd][i].ID, w.members[etcd][i].Learner; e.Learner {
+		return e
+	}
+	for _, listed := range w.members[etcd] {
+		listed.ClientURLs = []string{hostOfMember(listed)}
+		if e.Members = append(e.Members, listed); e.Leader == "" && w.ready(hostOfMember(listed), etcd) {
+			e.Leader = listed.ID
+		}
+	}
+	if e.Quorum = w.quorum(etcd); !e.Quorum {
+		e.Unhealthy = "no leader"
+	}
+	if w.full && etcd == facts.MainEtcd {
+		e.Alarms = []string{"NOSPACE"}
+	}
+	return e
+}

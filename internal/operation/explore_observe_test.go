@@ -1,0 +1,187 @@
+package operation
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// observe returns what the agent of a host would report for its steps.
+func (w *clusterModel) observe(host string, steps []plan.Step) plan.Observation {
+	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	wanted := map[resource.ID]bool{}
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			wanted[r.ID()] = true
+			if found, differs := w.observeResource(host, r); differs {
+				o.Resources[r.ID().String()] = found
+			}
+		}
+		for id, why := range w.unhealthy(host, s.Ensures) {
+			o.Unhealthy[id] = why
+		}
+	}
+	for _, id := range w.machines[host].owned {
+		if wanted[id] {
+			continue
+		}
+		if o.Removals = append(o.Removals, id); etcdOfDataDir(id) == "" {
+			o.Running = append(o.Running, id)
+		}
+	}
+	if w.input.Cluster.Host(host) == nil && w.machines[host].facts.Kubernetes.Runtime != "" {
+		o.Removals = append(o.Removals, systemd.Unit{Name: systemd.KubeletUnit}.ID())
+	}
+	return o
+}
+
+func present(values ...string) resource.Observed {
+	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
+	for pair := range slices.Chunk(values, 2) {
+		o.Values[pair[0]] = pair[1]
+	}
+	return o
+}
+
+// observeResource reports whether a resource differs from its desired state and, if so, returns an observation from
+// which the resource's own Diff derives the change.
+func (w *clusterModel) observeResource(host string, r resource.Resource) (resource.Observed, bool) {
+	m, absent := w.machines[host], resource.Observed{State: resource.Absent}
+	k := m.facts.Kubernetes
+	switch r := r.(type) {
+	case files.File:
+		digest, exists := m.files[r.Path]
+		if pod := podOf(r.ID()); !exists || pod != "" && k.Manifests[pod+".yaml"] == "" {
+			return absent, true
+		}
+		if r.Path == checkpoint.Config && k.KubeletVersion != w.wantedKubelet(host) {
+			digest = "outdated" // simulate a changed binary path in the unit file
+		}
+		return present("type", "file", "digest", digest, "mode", "0600", "owner", "root:root"), digest != r.Digest
+	case files.Directory:
+		return absent, !slices.Contains(m.owned, r.ID())
+	case systemd.Unit:
+		return present("active", "inactive", "enabled", "enabled"), m.inactive[r.Name]
+	case checkpoint.Valid:
+		stale := checkpoint.Stale(k.Checkpoints, r.Wanted)
+		return resource.Observed{State: resource.Present, Values: stale}, len(stale) > 0
+	case container.RuntimeChanged:
+		return present("runtime", k.Runtime), k.Runtime == r.From
+	// These repair actions fix none of the injected faults, so they never have work to do.
+	case container.StaticPodStarted, kubeapi.RolloutNotStalled:
+		return absent, false
+	case container.StaticPodsGone:
+		return present("runs "+r.Names[0], "yes"), k.Manifests[r.Names[0]+".yaml"] != ""
+	case credential.NoCAKey:
+		return present(), k.CAs[r.Name].Key
+	case etcdmember.Retired:
+		return absent, m.data[etcdOfClient(r.Client)] && !m.released[etcdOfClient(r.Client)]
+	case etcdmember.Defragmented:
+		return present("full", "8 GiB"), !m.defragmented
+	case etcdmember.Disarmed:
+		return present("raised", "yes"), w.full
+	case etcdmember.BackupBefore:
+		return absent, !w.backup
+	case etcdmember.Member:
+		return w.observeMember(r.Client, absent, w.member(etcdOfClient(r.Client), r.Name) < 0)
+	case etcdmember.Vote:
+		return w.observeMember(r.Client, absent, !slices.Contains(w.voters(etcdOfClient(r.Client)), r.Name))
+	case etcdmember.Absent:
+		return w.observeMember(r.Client, present(), w.member(etcdOfClient(r.Client), r.Name) >= 0)
+	case kubeapi.Drain:
+		node := w.machines[r.Node]
+		return w.observeNode(r.API, present("cordoned", "no", "pod default/app", ""), node.registered && !node.drained)
+	case kubeapi.Node:
+		node := w.machines[r.Name]
+		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
+	case kubeapi.NodeAbsent:
+		return w.observeNode(r.API, present("registered", "yes"), w.machines[r.Name].registered)
+	}
+	w.violation("the model does not know %s", r.ID())
+	return absent, false
+}
+
+func (w *clusterModel) wantedKubelet(host string) string {
+	for _, s := range w.round.byHost[host] {
+		for _, r := range s.Resources {
+			if f, isFile := r.(files.File); isFile && f.Path == facts.KubeletVersionFile {
+				return f.Digest
+			}
+		}
+	}
+	return ""
+}
+
+func (w *clusterModel) observeMember(client string, o resource.Observed, differs bool) (resource.Observed, bool) {
+	if !w.quorum(etcdOfClient(client)) {
+		return resource.Observed{State: resource.Unknown, Reason: "no quorum"}, true
+	}
+	return o, differs
+}
+
+func (w *clusterModel) observeNode(api kubeapi.API, o resource.Observed, differs bool) (resource.Observed, bool) {
+	if !api.New && !w.apiReady() {
+		return resource.Observed{State: resource.Unknown, Reason: "no API server is ready"}, true
+	}
+	return o, differs
+}
+
+func etcdOfClient(client string) string {
+	if client == etcdmember.EventsClient {
+		return facts.EventsEtcd
+	}
+	return facts.MainEtcd
+}
+
+func (w *clusterModel) etcdCluster(name string) cluster.EtcdCluster {
+	if name == facts.EventsEtcd {
+		return w.input.Cluster.EventsEtcd()
+	}
+	return w.input.Cluster.MainEtcd()
+}
+
+// unhealthy returns the probes that fail on a host.
+func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[string]string {
+	failing := map[string]string{}
+	for _, p := range probes {
+		if !w.passes(host, p) {
+			failing[p.ID().String()] = "unhealthy"
+		}
+	}
+	return failing
+}
+
+func (w *clusterModel) passes(host string, p resource.Probe) bool {
+	switch p := p.(type) {
+	case container.StaticPodRuns:
+		return w.running(host, p.Name) && w.running(host, runtimeUnit)
+	case systemd.HTTPAnswers:
+		if p.Name == "kubelet" {
+			return w.ready(host, systemd.KubeletUnit)
+		}
+		if slices.Contains([]string{facts.MainEtcd, facts.EventsEtcd, apiServer, scheduler}, p.Name) {
+			return w.ready(host, p.Name)
+		}
+	case container.RuntimeAnswers:
+		return w.ready(host, runtimeUnit)
+	case etcdmember.Healthy:
+		return w.ready(p.URLs[0], etcdOfClient(p.Client))
+	case kubeapi.NodeReady:
+		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, systemd.KubeletUnit)
+	case kubeapi.CriticalPodsRun:
+		return w.apiReady() && w.ready(p.Node, systemd.KubeletUnit)
+	case kubeapi.Rollout:
+		return w.apiReady()
+	}
+	return true
+}

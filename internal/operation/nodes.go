@@ -1,0 +1,89 @@
+package operation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// UnknownNodeError reports that the cluster has no node with the given name.
+type UnknownNodeError struct {
+	Name string
+	// Known lists the names of the cluster's nodes.
+	Known []string
+}
+
+func (e *UnknownNodeError) Error() string { return "the cluster has no node " + e.Name }
+
+// Node cordons, uncordons or drains a node on the user's behalf.
+type Node struct {
+	node     string
+	cordoned bool
+	drain    bool
+	timeout  time.Duration
+}
+
+// Drain returns the operation that cordons a node and evicts its Pods within the timeout.
+func Drain(node string, timeout time.Duration) Node {
+	return Node{node: node, cordoned: true, drain: true, timeout: timeout}
+}
+
+// Cordon returns the operation that marks a node unschedulable or schedulable.
+func Cordon(node string, cordoned bool) Node {
+	return Node{node: node, cordoned: cordoned}
+}
+
+// Needs implements Operation.
+func (Node) Needs() engine.Needs { return engine.Needs{} }
+
+// Next returns one step on a control plane whose API server is ready.
+func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
+	ready := engine.ReadyControlPlanes(v.Cluster, v.Hosts)
+	if len(ready) == 0 {
+		return engine.Round{}, &kube.UnreachableError{Reasons: engine.NotReadyReasons(v.Cluster, v.Hosts, v.Missing)}
+	}
+	host := ready[0].Name
+	api := kubeapi.API{Servers: v.Cluster.APIServers(host)}
+	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
+	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
+		Resources: []resource.Resource{kubeapi.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
+	switch {
+	case n.drain:
+		step.Name = "drain " + n.node
+		step.Resources = append(step.Resources, kubeapi.Drain{API: api, Node: n.node, Timeout: n.timeout})
+	case n.cordoned:
+		step.Name = "cordon " + n.node
+	}
+	return engine.Round{Steps: []plan.Step{step}}, nil
+}
+
+// Run takes the host locks and runs the operation. It first calls the ask callback to confirm the plan, which shows
+// what will happen to the Pods and may be empty.
+func (n Node) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
+	err := checkNodeExists(ctx, s, n.node)
+	if err == nil {
+		err = lockOrAdvise(ctx, s)
+	}
+	if err == nil {
+		_, err = s.Run(ctx, n, engine.Hooks{Confirm: ask})
+	}
+	return s.FinalError(ctx, err)
+}
+
+func checkNodeExists(ctx context.Context, s *engine.Session, node string) error {
+	known, err := s.Nodes(ctx)
+	if err != nil || slices.ContainsFunc(known, func(n kubeapi.NodeFound) bool { return n.Name == node }) {
+		return err
+	}
+	unknown := &UnknownNodeError{Name: node}
+	for _, n := range known {
+		unknown.Known = append(unknown.Known, n.Name)
+	}
+	return unknown
+}

@@ -1,0 +1,151 @@
+package operation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+)
+
+// clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
+// nor the named hosts identify the cluster, the ID is empty and the second result gives the reason.
+func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
+	id, problems := inventory.Identify(c, hosts, "")
+	if id != "" {
+		called, of, coreHosts := "", 0, c.CoreHosts()
+		for _, h := range coreHosts {
+			if i := hosts[h.Name].Identity; i.Cluster == id {
+				called, of = i.ClusterName, of+1
+			}
+		}
+		if called == c.Name || 2*of > len(coreHosts) {
+			return id, ""
+		}
+		return "", fmt.Sprintf("only %d of %d control-plane and etcd hosts belong to it, and its name is not %s", of,
+			len(coreHosts), c.Name)
+	}
+	unclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
+	for _, p := range problems {
+		if p.Host == "" {
+			unclear = p.Message
+		}
+	}
+	byID := map[string][]string{}
+	for _, name := range names {
+		if f := hosts[name]; f.Identity.Cluster != "" {
+			byID[f.Identity.Cluster] = append(byID[f.Identity.Cluster], name)
+		}
+	}
+	if len(byID) > 1 {
+		return "", unclear + ", and the named hosts belong to different clusters"
+	}
+	for i, of := range byID {
+		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name {
+			id = i
+		}
+	}
+	return id, unclear
+}
+
+// checkSafeToReset refuses to reset hosts that the remaining cluster needs. These are hosts with an etcd member, which
+// would still count toward the quorum without its data, and the last hosts that have the cluster's keys. Resetting all
+// hosts in the file together is allowed, since that deletes the cluster.
+func checkSafeToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+	all, formed := true, false
+	for _, h := range c.Hosts {
+		all = all && slices.Contains(names, h.Name)
+		formed = formed || hosts[h.Name].Kubernetes.Formed
+	}
+	if all || !formed {
+		return nil
+	}
+	for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
+		if err := checkNoMembers(etcd, c, hosts, names); err != nil {
+			return err
+		}
+	}
+	return checkKeysSurvive(c, hosts, names)
+}
+
+// checkKeysSurvive refuses to reset all reachable control planes that have the CA keys while etcd keeps running
+// elsewhere. Without the keys, encrypted data in etcd cannot be read and no certificate can be signed.
+func checkKeysSurvive(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+	var last []string
+	for name, f := range hosts {
+		if !f.Kubernetes.CAs[pki.Kubernetes].Key {
+			continue
+		}
+		if slices.Contains(names, name) {
+			last = append(last, name)
+		} else if h := c.Host(name); h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			return nil // a remaining control plane has the keys; copies on other hosts are never used
+		}
+	}
+	if len(last) == 0 {
+		return nil
+	}
+	slices.Sort(last)
+	return fmt.Errorf(
+		"%s: nothing was reset: no other reachable host has the cluster's keys, and without them the encrypted "+
+			"data in etcd cannot be read. Once there is another control plane, remove the host from the cluster "+
+			"file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(last, ", "))
+}
+
+// checkNoMembers refuses to reset hosts that have a member of the named etcd cluster.
+func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
+	var stay, leave, unproven []string
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		f, answered := hosts[name]
+		member, known := isMember(etcd, hosts, name)
+		switch {
+		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || known && !member || inventory.EtcdBelongsToUser(c, f):
+		case c.Host(name) != nil:
+			stay = append(stay, name)
+		case member:
+			leave = append(leave, name)
+		default:
+			unproven = append(unproven, name)
+		}
+	}
+	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without " +
+		"its data. "
+	switch {
+	case len(stay) > 0:
+		return fmt.Errorf("%s: "+why+
+			"To remove it gracefully, remove the host from the cluster file and apply; \"kubewright reset --all\" "+
+			"deletes the whole cluster", strings.Join(stay, ", "), etcd)
+	case len(leave) > 0:
+		return fmt.Errorf("%s: "+why+
+			"The host is no longer in the cluster file: \"kubewright apply\" removes it gracefully and resets it",
+			strings.Join(leave, ", "), etcd)
+	case len(unproven) > 0:
+		return fmt.Errorf("%s: nothing was reset: the host has data of %s, and there is no quorum to confirm that "+
+			"its member was removed. Restore the quorum first; \"kubewright reset --all\" deletes the whole "+
+			"cluster",
+			strings.Join(unproven, ", "), etcd)
+	}
+	return nil
+}
+
+// isMember reports whether a host's etcd member is in the member list of another member that has a quorum. The second
+// result is false if there is no such other member. A member that does not respond is matched by name, which every
+// member has once it has started.
+func isMember(etcd string, hosts map[string]facts.Host, name string) (member, known bool) {
+	id := hosts[name].Kubernetes.EtcdOf(etcd).ID
+	for other, f := range hosts {
+		e := f.Kubernetes.EtcdOf(etcd)
+		if other == name || !e.Quorum {
+			continue
+		}
+		known = true
+		member = member || slices.ContainsFunc(e.Members, func(m facts.EtcdMember) bool {
+			return m.ID == id || id == "" && m.Name == name
+		})
+	}
+	return member, known
+}

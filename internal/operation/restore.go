@@ -1,0 +1,250 @@
+package operation
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// RestorePreview describes the effects of a restore.
+type RestorePreview struct {
+	Backup backup.Info
+	// Ends lists the hosts whose control plane and etcd are stopped, and whose etcd data is moved aside.
+	Ends []string
+	// Old lists the control-plane and etcd hosts that the cluster had at the time of the backup and that are not in the
+	// cluster file. Any remains of the cluster on them must be stopped.
+	Old []facts.InventoryHost
+	// Difference describes how the restore will change the cluster's objects. It is nil if there is no existing cluster
+	// to compare with, or if the comparison failed, in which case the Unknown field gives the reason.
+	Difference *backup.Difference
+	Unknown    string
+	// The Again field is true if an earlier restore of this backup is being resumed. The Instead field names another
+	// backup whose unfinished restore will be abandoned.
+	Again   bool
+	Instead string
+	// Careful lists other destructive effects of the cluster file, mainly the removal of hosts.
+	Careful []plan.Finding
+}
+
+// Restore restores the cluster from a backup file: the etcd data, and any keys that the hosts lack. The hosts may
+// differ from those at the time of the backup. An interrupted restore resumes when it is run again.
+type Restore struct {
+	// Apply describes the cluster to restore onto, and Bundle is the bundle of its components.
+	Apply  Apply
+	Bundle *bundle.Bundle
+	// File is the path of the backup on the workstation.
+	File string
+	// Keys decrypts the backup. If it is empty, the cluster's own backup key from a control plane is used.
+	Keys backup.KeyFile
+	// Force overrides the blocking findings that warn of a loss.
+	Force bool
+}
+
+// Run takes the host locks, copies the backup to the hosts, and restores it. It calls the ask callback to confirm the
+// effects before anything is stopped.
+func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePreview) error) (err error) {
+	defer func() { err = s.FinalError(ctx, err) }()
+	if err := checkRestorable(s); err != nil {
+		return err
+	}
+	if err := s.Lock(ctx); err != nil {
+		return err
+	}
+	v, err := s.Snapshot(ctx, engine.Needs{Leaving: true})
+	if err != nil {
+		return err
+	}
+	a, err := openBackup(ctx, s, r.File, r.Keys)
+	if err != nil {
+		return err
+	}
+	if err := checkBackupMatches(v, a, r.Bundle); err != nil {
+		return err
+	}
+	id, err := engine.NewID()
+	if err != nil {
+		return err
+	}
+	op, preview := r.begin(v, a, id)
+	if v, err = s.Run(ctx, op, engine.Hooks{}); err != nil {
+		return err
+	}
+	if preview, err = op.describe(v, preview); err != nil {
+		return err
+	}
+	if len(preview.Ends) > 0 && !preview.Again {
+		d, err := compareBackup(ctx, s, op.Backup.Path(), a.fileKey)
+		if preview.Difference = &d; err != nil {
+			preview.Difference, preview.Unknown = nil, err.Error()
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := ask(preview); err != nil {
+		return err
+	}
+	_, err = s.Run(ctx, op.at(stopCluster), engine.Hooks{Verify: verifyPodNetwork(s)})
+	if err != nil && !errors.Is(err, engine.ErrInterrupted) {
+		return advise(resumeAdvice)(err)
+	}
+	return err
+}
+
+// checkRestorable returns an error if no backup can be restored onto the session's hosts.
+func checkRestorable(s *engine.Session) error {
+	if s.Cluster().Etcd.External.Wanted() {
+		return errors.New(
+			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers " +
+				"are stopped")
+	}
+	_, missing := s.FileHosts()
+	for _, h := range s.Cluster().CoreHosts() {
+		if why := missing[h.Name]; why != "" {
+			return fmt.Errorf(
+				"a restore needs all control-plane and etcd hosts to be reachable: %s. Bring the host back, or "+
+					"remove it from the cluster file and add it again after the restore", why)
+		}
+	}
+	return nil
+}
+
+// checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file
+// describes.
+func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) error {
+	c := v.Cluster
+	switch older := semver.Compare(semver.MajorMinor(b.Kubernetes), semver.MajorMinor(a.Kubernetes)); {
+	case a.Cluster != c.Name:
+		return fmt.Errorf("the backup is from cluster %s, but the cluster file describes %s", a.Cluster, c.Name)
+	case older != 0:
+		return fmt.Errorf(
+			"the backup is from Kubernetes %s, but the bundle has %s, and a restore cannot change the minor "+
+				"version. Set kubernetesVersion: %s",
+			a.Kubernetes, b.Kubernetes, a.Kubernetes)
+	case a.Services != "" && a.Services != strings.Join(c.Network.ServiceRanges, ","):
+		return fmt.Errorf(
+			"the backup has the Service CIDR %s, but the cluster file has %s; the Service CIDR cannot be changed",
+			a.Services, strings.Join(c.Network.ServiceRanges, ","))
+	}
+	for name, f := range v.Hosts {
+		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
+			return fmt.Errorf(
+				"%s belongs to a different cluster than the backup (%s, not %s): run \"kubewright reset\" with "+
+					"that cluster's file to free the host", name, id, a.ClusterID)
+		}
+		for path, digest := range f.Kubernetes.Shared {
+			if saved, there := a.Files[path]; there && path != credential.BackupKey &&
+				resource.DigestOf(saved.Content) != digest && !a.keys.Knows(path, digest) {
+				return fmt.Errorf(
+					"%s has a different %s than the backup, so it cannot read or verify what the backup's key "+
+						"encrypted or signed. Reset the control planes, then restore onto them", name, path)
+			}
+		}
+	}
+	return nil
+}
+
+// begin returns the first stage of the restore, and what is known about its effects before that stage. It continues an
+// interrupted restore of the same backup, and otherwise uses the given ID.
+func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoration, RestorePreview) {
+	op := restoration{apply: r.Apply, force: r.Force, taken: a.Time, Restore: component.Restore{
+		ID: id, Bump: revisionBump(a.Revision, v.Time),
+		Backup: etcdmember.BackupFetched{Name: a.Name, Digest: a.Digest, Size: a.Size, State: a.State,
+			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},
+	}}
+	op.apply.clusterID = a.ClusterID
+	preview := RestorePreview{Backup: a.Info}
+	for _, f := range v.Hosts {
+		switch was := f.Kubernetes.Restoring; {
+		case was == nil:
+		case was.Digest == a.Digest:
+			op.ID, op.Bump, preview.Again = was.ID, was.Bump, true
+		default:
+			preview.Instead = was.Backup
+		}
+	}
+	then := backupInventory(a.Archive)
+	preview.Old = oldHosts(v.Cluster.Cluster, then)
+	for _, h := range then.Hosts {
+		op.hostsThen = append(op.hostsThen, h.Name)
+	}
+	return op, preview
+}
+
+// describe adds the hosts that the restore stops, and its other destructive effects, to a preview.
+func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (RestorePreview, error) {
+	whole, err := r.restoredCluster(v)
+	preview.Careful = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Careful })
+	for _, step := range r.stopSteps(v) {
+		if !slices.Contains(preview.Ends, step.Host) {
+			preview.Ends = append(preview.Ends, step.Host)
+		}
+	}
+	return preview, err
+}
+
+// compareBackup compares a fetched backup with the cluster's current objects, trying each reachable control plane until
+// one succeeds.
+func compareBackup(ctx context.Context, s *engine.Session, path string, fileKey []byte) (d backup.Difference, err error) {
+	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s), func(client *agent.Client, _ func(string)) (err error) {
+		d, err = client.CompareBackup(ctx, path, fileKey)
+		return err
+	})
+	return d, err
+}
+
+// InterruptedRestore returns the name of the backup whose restore has started but not finished, or "" if there is none.
+func InterruptedRestore(s *engine.Session) string {
+	hosts, _ := s.FileHosts()
+	for _, h := range s.Cluster().CoreHosts() {
+		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
+			return r.Backup
+		}
+	}
+	return ""
+}
+
+// minRevisionBump is the minimum amount by which a restore raises etcd's revision. etcd's recovery guide suggests this
+// value for a week of heavy writes.
+const minRevisionBump = 1_000_000_000
+
+// revisionBump returns the amount by which to raise etcd's revision so that it reaches the current Unix time in
+// milliseconds. No cluster sustains a thousand writes per second, so the result exceeds every earlier revision, even
+// after previous restores. Watchers then notice that their caches are stale, and relist.
+func revisionBump(revision int64, now time.Time) int64 {
+	return max(minRevisionBump, now.UnixMilli()-revision)
+}
+
+// backupInventory returns the inventory stored in a backup, or an empty one if there is none.
+func backupInventory(a *backup.Archive) (i facts.Inventory) {
+	_ = json.Unmarshal(a.Files[agent.InventoryFile].Content, &i)
+	return i
+}
+
+// oldHosts returns the control-plane and etcd hosts that the cluster had at the time of the backup and that are not in
+// the cluster file.
+func oldHosts(c *v1alpha1.Cluster, i facts.Inventory) []facts.InventoryHost {
+	return slices.DeleteFunc(slices.Clone(i.Hosts), func(old facts.InventoryHost) bool {
+		return !slices.Contains(old.Roles, string(v1alpha1.ControlPlane)) &&
+			!slices.Contains(old.Roles, string(v1alpha1.Etcd)) ||
+			slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return h.Address == old.Address })
+	})
+}

@@ -1,0 +1,89 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+// openedBackup is a verified backup whose keys are available to hosts.
+type openedBackup struct {
+	*backup.Archive
+	// fileKey decrypts the backup file.
+	fileKey []byte
+	// keys is the state of the cluster's keys after the restore.
+	keys rotation.State
+}
+
+// openBackup opens and verifies the backup to restore, then makes its keys available to hosts. The keys stay in memory.
+func openBackup(ctx context.Context, s *engine.Session, file string, keys backup.KeyFile) (openedBackup, error) {
+	keys, err := withClusterKey(ctx, s, keys)
+	if err != nil {
+		return openedBackup{}, err
+	}
+	if len(keys.Identities) == 0 {
+		return openedBackup{},
+			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass " +
+				"your key with --identity")
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return openedBackup{}, err
+	}
+	defer func() { _ = f.Close() }()
+	fileKey, err := backup.FileKey(f, keys.Identities...)
+	if err != nil {
+		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return openedBackup{}, err
+	}
+	a, warning, err := keys.Verify(f)
+	if err != nil {
+		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
+	}
+	warnAboutBackup(s, warning)
+	stat, err := f.Stat()
+	if err != nil {
+		return openedBackup{}, err
+	}
+	if a.Digest, err = backup.FileDigest(file); err != nil {
+		return openedBackup{}, err
+	}
+	a.Size = stat.Size()
+	s.OfferFile(a.Digest, file)
+	saved := map[string][]byte{}
+	for path, f := range a.Files {
+		saved[path] = f.Content
+	}
+	hosts, _ := s.FileHosts()
+	state, err := s.Keyring().UseBackup(ctx, s.Cluster(), hosts, saved, fileKey)
+	return openedBackup{a, fileKey, state}, err
+}
+
+// withClusterKey fetches the cluster's backup key from the first control plane that has it, and adds its signer to the
+// trusted keys. The backup key also decrypts the backup if the user supplied no key.
+func withClusterKey(ctx context.Context, s *engine.Session, keys backup.KeyFile) (backup.KeyFile, error) {
+	hosts, _ := s.FileHosts()
+	for _, name := range reachableControlPlanes(s) {
+		if hosts[name].Kubernetes.Shared[credential.BackupKey] == "" {
+			continue
+		}
+		shared, err := s.Fleet().Shared(ctx, name)
+		if err != nil {
+			return keys, err
+		}
+		if keys, err = keys.WithClusterKey(shared[credential.BackupKey]); err != nil {
+			return keys, fmt.Errorf("%s: %s: %w", name, credential.BackupKey, err)
+		}
+		break
+	}
+	return keys, nil
+}

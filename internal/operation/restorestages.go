@@ -1,0 +1,231 @@
+package operation
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+)
+
+// restoreStage is a stage of a restore. Each can be repeated, so an interrupted restore starts again from the first.
+type restoreStage int
+
+const (
+	// fetchBackup copies the backup to the control-plane and etcd hosts, and touches nothing that is running. The user
+	// confirms the restore after it, so no stage follows by itself.
+	fetchBackup restoreStage = iota
+	stopCluster
+	// startAPI starts only etcd and the API servers. Controllers would act on obsolete state.
+	startAPI
+	pruneStaleState
+	// startRest hands over to an ordinary apply.
+	startRest
+)
+
+// stageRetries lets each stage of a restore fail twice, so that a transient failure does not leave the cluster without
+// an API.
+const stageRetries = 2
+
+// restoration is the operation that restores a backup.
+type restoration struct {
+	component.Restore
+	stage restoreStage
+	apply Apply
+	force bool
+	// taken is the time of the backup, and hostsThen names the hosts that the cluster had at that time.
+	taken     time.Time
+	hostsThen []string
+}
+
+func (r restoration) at(stage restoreStage) restoration {
+	r.stage = stage
+	return r
+}
+
+// Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
+func (r restoration) Needs() engine.Needs {
+	return engine.Needs{Leaving: true, ClusterID: r.apply.clusterID, Keys: r.stage == fetchBackup || r.stage == startAPI,
+		Nodes: r.stage == pruneStaleState}
+}
+
+func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
+	round := engine.Round{Retries: stageRetries, Then: r.at(r.stage + 1)}
+	switch r.stage {
+	case fetchBackup:
+		if _, err := r.restoredCluster(v); err != nil { // find blockers now, not after everything has been stopped
+			return engine.Round{}, err
+		}
+		round.Steps, round.Then = r.fetchSteps(v), nil
+		round.Explain = func(err error) error {
+			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
+		}
+	case stopCluster:
+		round.Steps = append(r.markSteps(v), r.stopSteps(v)...)
+	case startAPI:
+		whole, err := r.restoredCluster(v)
+		if err != nil {
+			return engine.Round{}, err
+		}
+		var serve []plan.StepID
+		for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
+			serve = append(serve, plan.StepID{Host: h.Name, Name: controlplane.Step})
+		}
+		round.Steps = withPrerequisites(whole.Steps, serve)
+	case pruneStaleState:
+		round.Steps = r.pruneSteps(v)
+	case startRest:
+		rest := r.apply
+		rest.restored = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
+		round.Then = rest
+	}
+	return round, nil
+}
+
+// restoredCluster returns all steps of the cluster that starts from the backup, or an error if any finding blocks them.
+func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
+	apply := r.apply
+	apply.restoring = &r.Restore
+	whole, err := apply.Next(v)
+	for i, f := range whole.Findings {
+		if r.force {
+			whole.Findings[i] = f.Override()
+		}
+		if whole.Findings[i].Blocks {
+			return engine.Round{}, errors.New(f.String())
+		}
+	}
+	return whole, err
+}
+
+// fetchSteps returns steps that copy the backup to the hosts that do not have its data yet. Control planes need it too,
+// to compare it with the current objects.
+func (r restoration) fetchSteps(v engine.Snapshot) (steps []plan.Step) {
+	for _, h := range v.Cluster.CoreHosts() {
+		if v.Hosts[h.Name].Kubernetes.Etcd.Restored != r.ID {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "backup"},
+				Resources: []resource.Resource{r.Backup}})
+		}
+	}
+	return steps
+}
+
+// restoreBegins names the step that records on a host that a restore is in progress. All other changes to the cluster
+// are blocked until the restore has finished.
+const restoreBegins = "restore begins"
+
+// markSteps returns steps that record on the hosts that a restore is in progress.
+func (r restoration) markSteps(v engine.Snapshot) []plan.Step {
+	// Marshaling these plain values cannot fail.
+	content, _ := json.Marshal(facts.Restoring{ID: r.ID, Backup: r.Backup.Name, Digest: r.Backup.Digest,
+		Bump: r.Bump})
+	var steps []plan.Step
+	for _, h := range v.Cluster.CoreHosts() {
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: restoreBegins},
+			Resources: []resource.Resource{files.NewFile(facts.RestoringFile, string(content)+"\n")}})
+	}
+	return steps
+}
+
+// stopSteps returns steps that stop the control planes and then the etcd members that do not have the restored data
+// yet.
+func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
+	c, hosts := v.Cluster, v.Hosts
+	every := component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts()
+	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
+		return hosts[h.Name].Kubernetes.Etcd.Restored != r.ID
+	}) {
+		return nil // all etcd members already have the restored data
+	}
+	var planes, members []plan.Step
+	for _, name := range slices.Sorted(maps.Keys(every)) {
+		k := every[name].Kubernetes
+		if _, there := k.Manifests["kube-apiserver.yaml"]; there {
+			planes = append(planes, plan.Step{StepID: plan.StepID{Host: name, Name: "control plane ends"},
+				Resources: []resource.Resource{
+					container.StaticPodsGone{Names: []string{"kube-controller-manager", "kube-scheduler",
+						"kube-apiserver"},
+						Dir: staticpod.Dir, AtOnce: true},
+				}})
+		}
+		if etcd.HasMember(c.MainEtcd(), every[name]) && k.Etcd.Restored != r.ID {
+			members = append(members, plan.Step{StepID: plan.StepID{Host: name, Name: facts.MainEtcd + etcd.Ends},
+				Resources: []resource.Resource{
+					container.StaticPodsGone{Names: []string{facts.MainEtcd}, Dir: staticpod.Dir,
+						AtOnce: true},
+					files.SetAside{Path: c.Etcd.DataDir + "/member"},
+				}})
+		}
+	}
+	for i := range members {
+		for _, p := range planes {
+			members[i].Requires = append(members[i].Requires, plan.After(p.StepID))
+		}
+	}
+	return append(planes, members...)
+}
+
+// pruneSteps returns steps that delete obsolete Nodes, which controllers would otherwise wait for, and reset the status
+// of Kubewright's own workloads. Nodes that were joined by other means are kept: their kubelets are running and would
+// not register again until restarted.
+func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
+	c := v.Cluster
+	executor := component.Executor(c, v.Hosts)
+	api := kubeapi.API{Servers: c.APIServers(executor)}
+	var steps []plan.Step
+	for _, n := range v.Nodes {
+		if h := c.Host(n.Name); h == nil && slices.Contains(r.hostsThen, n.Name) || h != nil && !c.IsNode(*h) {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
+				Resources: []resource.Resource{kubeapi.NodeAbsent{API: api, Name: n.Name}}})
+		}
+	}
+	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
+	for _, w := range all.Declared().Rollouts(c, api) {
+		past.Resources = append(past.Resources, kubeapi.RolloutUnseen{Of: w})
+	}
+	return append(steps, past)
+}
+
+// withPrerequisites returns the given steps and all steps that they depend on. It removes their disruption limits,
+// because during a restore nothing is running that could be disrupted.
+func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
+	wanted := map[plan.StepID]bool{}
+	byID := map[plan.StepID]plan.Step{}
+	for _, s := range all {
+		byID[s.StepID] = s
+	}
+	for len(these) > 0 {
+		id := these[0]
+		these = these[1:]
+		if wanted[id] {
+			continue
+		}
+		wanted[id] = true
+		for _, c := range byID[id].Requires {
+			these = append(these, c.Of...)
+		}
+	}
+	var list []plan.Step
+	for _, s := range all {
+		if wanted[s.StepID] {
+			s.Group, s.Outages = "", nil
+			list = append(list, s)
+		}
+	}
+	return list
+}
