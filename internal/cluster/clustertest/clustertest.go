@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -127,7 +127,7 @@ func Everything() *bundle.Bundle { return EverythingOf("v1.37.1") }
 // EverythingOf returns a complete test bundle for the given Kubernetes version.
 func EverythingOf(version string) *bundle.Bundle {
 	etcd := "3.7.3-0"
-	if upgrade.Minor(version) < 37 {
+	if semver.Compare(semver.MajorMinor(version), "v1.37") < 0 {
 		etcd = "3.6.17-0"
 	}
 	hash := func(letter string) v1.Hash { return v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(letter, 64)} }
