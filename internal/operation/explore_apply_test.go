@@ -47,7 +47,7 @@ func (w *clusterModel) apply() error {
 			defer cancel()
 		}
 	}
-	for i := range engine.maxRounds {
+	for i := range 70 {
 		p := w.plan()
 		if i == 0 {
 			announced = p.Announcement()
@@ -64,11 +64,17 @@ func (w *clusterModel) apply() error {
 		if err != nil || last.Interrupted {
 			w.violation("the engine left steps waiting: %v", err)
 		}
-		if last.Done == 0 || engine.hasPermanentFailure(last) {
+		if last.Done == 0 || slices.ContainsFunc(last.Failed, isPermanent) {
 			return &engine.IncompleteError{Plan: p, Result: last}
 		}
 	}
 	return errors.New("too many rounds")
+}
+
+func isPermanent(f run.Failure) bool {
+	_, lost := errors.AsType[*agent.LostError](f.Err)
+	return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
+		!errors.Is(f.Err, run.ErrUnsafe)
 }
 
 func (w *clusterModel) plan() *plan.Plan {
