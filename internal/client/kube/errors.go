@@ -6,8 +6,9 @@ import (
 	"net/http"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // UnreachableError reports that no API server is ready, so the state of the cluster is unknown.
@@ -42,18 +43,10 @@ func IsConflict(err error) bool { return apierrors.IsConflict(err) }
 // IsInvalid reports whether the API rejected the request permanently as invalid.
 func IsInvalid(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) }
 
-// namespaceTerminating is the cause for rejecting objects in a terminating namespace (NamespaceTerminatingCause in
-// k8s.io/api/core/v1).
-const namespaceTerminating metav1.CauseType = "NamespaceTerminating"
-
-// disruptionBudget is the cause for rejecting an eviction because of a PodDisruptionBudget (DisruptionBudgetCause in
-// k8s.io/api/policy/v1).
-const disruptionBudget metav1.CauseType = "DisruptionBudget"
-
 // BudgetCause returns the API's message about the PodDisruptionBudget that blocked an eviction, or "" if err has
 // another cause.
 func BudgetCause(err error) string {
-	cause, _ := apierrors.StatusCause(err, disruptionBudget)
+	cause, _ := apierrors.StatusCause(err, policyv1.DisruptionBudgetCause)
 	return cause.Message
 }
 
@@ -69,7 +62,7 @@ func IsTransient(err error) bool {
 	}
 	code := status(err)
 	return code == http.StatusNotFound || code == http.StatusConflict || code == http.StatusTooManyRequests ||
-		code >= http.StatusInternalServerError || apierrors.HasStatusCause(err, namespaceTerminating)
+		code >= http.StatusInternalServerError || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 }
 
 // QuotesObject reports whether the API's message may quote the submitted object, because the server could not parse it

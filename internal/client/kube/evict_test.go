@@ -6,20 +6,20 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 )
 
-func pod(name, uid string) *unstructured.Unstructured {
-	p := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Pod"}}
-	p.SetNamespace("a")
-	p.SetName(name)
-	p.SetUID(types.UID(uid))
-	return p
+func pod(name, uid string) *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name, UID: types.UID(uid)}}
+}
+
+func podRef(name string) kube.Ref {
+	return kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "a", Name: name}
 }
 
 const (
@@ -38,7 +38,7 @@ func TestEvict(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		objects []string
-		pod     *unstructured.Unstructured
+		pod     *corev1.Pod
 		gone    bool
 		cause   string
 		err     string
@@ -67,7 +67,7 @@ func TestEvict(t *testing.T) {
 				kube.BudgetCause(err) != c.cause {
 				t.Errorf("error %v, budget cause %q", err, kube.BudgetCause(err))
 			}
-			if gone := a.Object(kube.RefOf(c.pod)) == nil; gone != c.gone {
+			if gone := a.Object(podRef(c.pod.Name)) == nil; gone != c.gone {
 				t.Errorf("the Pod is gone: %t", gone)
 			}
 			if r := a.Requests(); !slices.Equal(r, []string{"POST /api/v1/namespaces/a/pods/p/eviction?timeout=15s"}) {
@@ -119,21 +119,21 @@ func TestDeleteNow(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if gone := a.Object(kube.RefOf(pod("p", ""))) == nil; gone != c.gone {
+		if gone := a.Object(podRef("p")) == nil; gone != c.gone {
 			t.Errorf("%s: the Pod is gone: %t", name, gone)
 		}
 	}
 }
 
-func TestListOn(t *testing.T) {
+func TestPodsOn(t *testing.T) {
 	a := start(t)
 	a.Put(aPod)
 	a.Put(strings.NewReplacer("name: p", "name: q", "m1", "m2").Replace(aPod))
 	a.Put(strings.NewReplacer("namespace: a, name: p", "namespace: b, name: r").Replace(aPod))
-	list, err := open(t, a).ListOn(t.Context(), "m1")
+	list, err := open(t, a).PodsOn(t.Context(), "m1")
 	var names []string
 	for _, p := range list {
-		names = append(names, p.GetNamespace()+"/"+p.GetName())
+		names = append(names, kube.NameOf(p))
 	}
 	if err != nil || !slices.Equal(names, []string{"a/p", "b/r"}) {
 		t.Errorf("on m1 there are %q, %v", names, err)

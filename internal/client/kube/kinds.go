@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
@@ -84,6 +85,29 @@ type Ref struct {
 // RefOf returns the reference to an object.
 func RefOf(u *unstructured.Unstructured) Ref {
 	return Ref{u.GetAPIVersion(), u.GetKind(), u.GetNamespace(), u.GetName()}
+}
+
+// NodeRef returns the reference to a Node.
+func NodeRef(name string) Ref { return Ref{APIVersion: "v1", Kind: "Node", Name: name} }
+
+func podRef(namespace, name string) Ref { return Ref{"v1", "Pod", namespace, name} }
+
+// NameOf returns the namespace and name of a namespaced object: "default/web-1".
+func NameOf(o metav1.Object) string { return o.GetNamespace() + "/" + o.GetName() }
+
+// kind looks up the kind, and checks that the namespace fits its scope.
+func (r Ref) kind() (Kind, error) {
+	k, err := KindOf(r.APIVersion, r.Kind)
+	switch {
+	case err != nil:
+		return Kind{}, err
+	case k.Namespaced && r.Namespace == "" && r.Name != "":
+		return Kind{}, fmt.Errorf("%s %q needs a namespace", r.Kind, r.Name)
+	case !k.Namespaced && r.Namespace != "":
+		return Kind{}, fmt.Errorf("%s %q is cluster-scoped and cannot be in a namespace (%s)", r.Kind, r.Name,
+			r.Namespace)
+	}
+	return k, nil
 }
 
 // String returns the kind, namespace and name: "ConfigMap kube-system/coredns".

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -38,6 +39,7 @@ type Client struct {
 	Server string
 
 	http    *http.Client
+	rest    *rest.RESTClient
 	dynamic *dynamic.DynamicClient
 	// lost is set after a server failure, so that the Pool switches to another server.
 	lost atomic.Bool
@@ -60,11 +62,11 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 		return nil, err
 	}
 	cfg.Host = "https://" + server
-	d, err := dynamic.NewForConfigAndClient(cfg, h)
+	r, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(cfg), h)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
-	return &Client{Server: server, http: h, dynamic: d}, nil
+	return &Client{Server: server, http: h, rest: r, dynamic: dynamic.New(r)}, nil
 }
 
 // config parses a kubeconfig.
@@ -116,8 +118,7 @@ func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, er
 	return c.result(api.Get(ctx, r.Name, metav1.GetOptions{}))
 }
 
-// GetCached reads an object from the API server's cache, which may be slightly stale. It is cheap for the server and
-// does not touch etcd, so use it for polling.
+// GetCached is like Get, but reads from the API server's cache (see Cached).
 func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {
 	api, err := c.resource(r)
 	if err != nil {
@@ -125,9 +126,6 @@ func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructur
 	}
 	return c.result(api.Get(ctx, r.Name, metav1.GetOptions{ResourceVersion: cached}))
 }
-
-// cached is the resource version that accepts any version (Kubernetes API concepts, "Resource versions").
-const cached = "0"
 
 // Apply applies an object with forced server-side apply and returns the result. A dry run changes nothing.
 func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, dryRun bool) (*unstructured.Unstructured,
@@ -166,24 +164,13 @@ func (c *Client) ListCached(ctx context.Context, of Ref, labels string) ([]unstr
 	return c.list(ctx, of, metav1.ListOptions{LabelSelector: labels, ResourceVersion: cached})
 }
 
-// ListOn returns the Pods of all namespaces that are bound to a node. The server filters them, because a cluster may
-// have a hundred thousand others.
-func (c *Client) ListOn(ctx context.Context, node string) ([]unstructured.Unstructured, error) {
-	return c.list(ctx, Ref{APIVersion: "v1", Kind: "Pod"}, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
-}
-
 // Each calls do for every object of a kind. It lists them in pages, because there may be very many.
 func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
-	return c.EachWith(ctx, of, "", do)
-}
-
-// EachWith is Each for the objects that match a field selector ("status.phase=Running").
-func (c *Client) EachWith(ctx context.Context, of Ref, fields string, do func(*unstructured.Unstructured)) error {
 	api, err := c.resource(of)
 	if err != nil {
 		return err
 	}
-	for o := (metav1.ListOptions{Limit: pageSize, FieldSelector: fields}); ; {
+	for o := (metav1.ListOptions{Limit: pageSize}); ; {
 		l, err := api.List(ctx, o)
 		if err != nil {
 			return c.noteFailure(err)
@@ -196,9 +183,6 @@ func (c *Client) EachWith(ctx context.Context, of Ref, fields string, do func(*u
 		}
 	}
 }
-
-// pageSize is the number of objects per page, as in kubectl.
-const pageSize = 500
 
 func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unstructured.Unstructured, error) {
 	api, err := c.resource(of)
@@ -275,25 +259,25 @@ func (c *Client) Delete(ctx context.Context, r Ref) error {
 	return c.noteFailure(err)
 }
 
-// DeleteNow deletes the given instance of an object with grace period 0. Use it for objects that no longer run
-// anywhere. It is not an error if the object is gone or was replaced by another with the same name.
-func (c *Client) DeleteNow(ctx context.Context, object *unstructured.Unstructured) error {
-	return c.deleteByUID(ctx, object, new(int64(0)))
+// DeleteNow deletes the given instance of a Pod with grace period 0. Use it for Pods that no longer run anywhere. It
+// is not an error if the Pod is gone or was replaced by another with the same name.
+func (c *Client) DeleteNow(ctx context.Context, pod *corev1.Pod) error {
+	return c.deleteByUID(ctx, pod, new(int64(0)))
 }
 
-// DeleteGracefully is like DeleteNow, but honors the object's grace period.
-func (c *Client) DeleteGracefully(ctx context.Context, object *unstructured.Unstructured) error {
-	return c.deleteByUID(ctx, object, nil)
+// DeleteGracefully is like DeleteNow, but honors the Pod's grace period.
+func (c *Client) DeleteGracefully(ctx context.Context, pod *corev1.Pod) error {
+	return c.deleteByUID(ctx, pod, nil)
 }
 
-func (c *Client) deleteByUID(ctx context.Context, object *unstructured.Unstructured, grace *int64) error {
-	r := RefOf(object)
+func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64) error {
+	r := podRef(pod.Namespace, pod.Name)
 	api, err := c.resource(r)
 	if err != nil {
 		return err
 	}
 	err = api.Delete(ctx, r.Name, metav1.DeleteOptions{
-		GracePeriodSeconds: grace, Preconditions: &metav1.Preconditions{UID: new(object.GetUID())},
+		GracePeriodSeconds: grace, Preconditions: &metav1.Preconditions{UID: new(pod.UID)},
 		PropagationPolicy: new(metav1.DeletePropagationBackground),
 	})
 	if IsNotFound(err) || IsConflict(err) {
@@ -304,8 +288,8 @@ func (c *Client) deleteByUID(ctx context.Context, object *unstructured.Unstructu
 
 // Evict requests the graceful eviction of the given instance of a Pod. If a PodDisruptionBudget blocks it, the error
 // has a BudgetCause. It is not an error if the Pod is gone or was replaced by another with the same name.
-func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) error {
-	r := RefOf(pod)
+func (c *Client) Evict(ctx context.Context, pod *corev1.Pod) error {
+	r := podRef(pod.Namespace, pod.Name)
 	api, err := c.resource(r)
 	if err != nil {
 		return err
@@ -313,7 +297,7 @@ func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) erro
 	answer, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,
 			"name": r.Name},
-		"deleteOptions": map[string]any{"preconditions": map[string]any{"uid": string(pod.GetUID())}},
+		"deleteOptions": map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}},
 	}}, metav1.CreateOptions{}, eviction)
 	// For a Pod with several budgets, the API reports the failure with a successful HTTP status (Create in
 	// pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37).
@@ -330,14 +314,9 @@ func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) erro
 
 // resource returns the dynamic client for a kind. For lists, an empty namespace selects all namespaces.
 func (c *Client) resource(r Ref) (dynamic.ResourceInterface, error) {
-	k, err := KindOf(r.APIVersion, r.Kind)
-	switch {
-	case err != nil:
+	k, err := r.kind()
+	if err != nil {
 		return nil, err
-	case k.Namespaced && r.Namespace == "" && r.Name != "":
-		return nil, fmt.Errorf("%s %q needs a namespace", r.Kind, r.Name)
-	case !k.Namespaced && r.Namespace != "":
-		return nil, fmt.Errorf("%s %q is cluster-scoped and cannot be in a namespace (%s)", r.Kind, r.Name, r.Namespace)
 	}
 	return c.dynamic.Resource(k.resource()).Namespace(r.Namespace), nil
 }

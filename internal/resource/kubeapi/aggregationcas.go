@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -45,19 +45,19 @@ func (a AggregationCAs) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	bundle, _, _ := unstructured.NestedString(live.Object, "data", a.Key)
+	bundle := live.Data[a.Key]
 	return resource.Observed{State: resource.Present, Values: map[string]string{
 		"current": resource.YesNo(bundleHasAll(bundle, a.Certificates)),
 		"retired": resource.YesNo(bundleHasAny(bundle, a.Retired...)),
 	}}, nil
 }
 
-func (a AggregationCAs) read(ctx context.Context, env *resource.Env) (*kube.Client, *unstructured.Unstructured, error) {
+func (a AggregationCAs) read(ctx context.Context, env *resource.Env) (*kube.Client, *corev1.ConfigMap, error) {
 	c, err := a.open(ctx, env)
 	if err != nil {
 		return nil, nil, err
 	}
-	live, err := c.Get(ctx, aggregationRef())
+	live, err := c.ConfigMap(ctx, aggregationRef().Namespace, aggregationRef().Name)
 	return c, live, markTransient(err)
 }
 
@@ -95,25 +95,25 @@ func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why strin
 	if err != nil {
 		return "", err
 	}
-	bundle, _, _ := unstructured.NestedString(live.Object, "data", a.Key)
+	bundle := live.Data[a.Key]
 	switch {
 	case !bundleHasAll(bundle, a.Certificates):
 		return fmt.Sprintf("%s is missing a current CA", aggregationRef()), nil
 	case bundleHasAny(bundle, a.Retired...):
 		return fmt.Sprintf("%s still contains a retired CA", aggregationRef()),
-			setData(ctx, c, live, a.Key, bundleWithout(bundle, a.Retired))
+			setData(ctx, c, aggregationRef(), live.ResourceVersion, a.Key, bundleWithout(bundle, a.Retired))
 	}
 	return "", nil
 }
 
-// setData sets a key of a ConfigMap or Secret, and fails if the object changed since it was read. A nil value removes
-// the key.
-func setData(ctx context.Context, c *kube.Client, live *unstructured.Unstructured, key string, value any) error {
+// setData sets a key of a ConfigMap or Secret, and fails if the object no longer has the given resource version. A nil
+// value removes the key.
+func setData(ctx context.Context, c *kube.Client, of kube.Ref, version, key string, value any) error {
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": live.GetResourceVersion()}, "data": map[string]any{key: value},
+		"metadata": map[string]any{"resourceVersion": version}, "data": map[string]any{key: value},
 	})
 	if err == nil {
-		_, err = c.Patch(ctx, kube.RefOf(live), types.MergePatchType, patch)
+		_, err = c.Patch(ctx, of, types.MergePatchType, patch)
 	}
 	return err
 }

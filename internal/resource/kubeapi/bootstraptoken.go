@@ -92,25 +92,18 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	live, err := c.Get(ctx, tokenRef(id))
+	live, err := c.Secret(ctx, tokenRef(id).Namespace, tokenRef(id).Name)
 	if kube.IsNotFound(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, markTransient(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
 	}
-	until, err := time.Parse(time.RFC3339, secretValue(live, "expiration"))
-	if err != nil || secretValue(live, "token-secret") != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
+	until, err := time.Parse(time.RFC3339, string(live.Data["expiration"]))
+	if err != nil || string(live.Data["token-secret"]) != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
-}
-
-// secretValue returns the decoded value of a key in a Secret.
-func secretValue(secret *unstructured.Unstructured, key string) string {
-	s, _, _ := unstructured.NestedString(secret.Object, "data", key)
-	b, _ := base64.StdEncoding.DecodeString(s) // invalid base64 simply fails the caller's comparison
-	return string(b)
 }
 
 // Diff reports the creation of the token.

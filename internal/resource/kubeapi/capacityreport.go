@@ -1,7 +1,6 @@
 package kubeapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
@@ -82,7 +80,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 // nodes returns the workers that accept Pods, in the order of Workers.
 func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
 	byName := map[string]*corev1.Node{}
-	err := eachTyped(ctx, c, nodeRef(""), "spec.unschedulable!=true", func(n *corev1.Node) {
+	err := c.EachNode(ctx, "spec.unschedulable!=true", func(n *corev1.Node) {
 		if capacity.Schedulable(n) {
 			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
 			byName[n.Name] = n
@@ -101,26 +99,12 @@ func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.No
 // unscheduled Pods.
 func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev1.Pod) bool) ([]capacity.Pod, error) {
 	var pods []capacity.Pod
-	err := eachTyped(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Pod"},
-		"spec.nodeName="+node+",status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
-			if wanted(pod) {
-				pods = append(pods, capacity.NewPod(pod))
-			}
-		})
-	return pods, err
-}
-
-func eachTyped[T any](ctx context.Context, c *kube.Client, of kube.Ref, fields string, do func(*T)) error {
-	var invalid error
-	err := c.EachWith(ctx, of, fields, func(u *unstructured.Unstructured) {
-		var object T
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &object); err != nil {
-			invalid = err
-			return
+	err := c.EachPod(ctx, "spec.nodeName="+node+",status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
+		if wanted(pod) {
+			pods = append(pods, capacity.NewPod(pod))
 		}
-		do(&object)
 	})
-	return cmp.Or(err, invalid)
+	return pods, err
 }
 
 // usedCPU returns CPU usage in millicores by node name. The result is empty if no metrics-server responds.

@@ -3,7 +3,7 @@ package kubeapi
 import (
 	"context"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -33,7 +33,7 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 	return resource.Observed{State: resource.Present,
-		Values: map[string]string{"cordoned": resource.YesNo(isCordoned(node)),
+		Values: map[string]string{"cordoned": resource.YesNo(node.Spec.Unschedulable),
 			"leaving": resource.YesNo(isLeaving(node))}}, nil
 }
 
@@ -59,25 +59,20 @@ func (o Cordon) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	if err != nil || node == nil {
 		return err
 	}
-	return changeNode(ctx, c, node, func(live *unstructured.Unstructured) map[string]any {
+	return changeNode(ctx, c, node, func(live *corev1.Node) map[string]any {
 		return cordonPatch(live, o.Cordoned, false)
 	})
 }
 
-func isCordoned(node *unstructured.Unstructured) bool {
-	cordoned, _, _ := unstructured.NestedBool(node.Object, "spec", "unschedulable")
-	return cordoned
-}
-
-func isLeaving(node *unstructured.Unstructured) bool {
-	_, leaving := node.GetAnnotations()[LeavingAnnotation]
+func isLeaving(node *corev1.Node) bool {
+	_, leaving := node.Annotations[LeavingAnnotation]
 	return leaving
 }
 
 // cordonToLeave returns the patch that cordons a node for removal. It leaves a node that is already cordoned unchanged,
 // because a user may have cordoned it on purpose.
-func cordonToLeave(live *unstructured.Unstructured) map[string]any {
-	if isCordoned(live) {
+func cordonToLeave(live *corev1.Node) map[string]any {
+	if live.Spec.Unschedulable {
 		return nil
 	}
 	return cordonPatch(live, true, true)
@@ -85,7 +80,7 @@ func cordonToLeave(live *unstructured.Unstructured) map[string]any {
 
 // cordonPatch returns the JSON merge patch that sets or clears the cordon and LeavingAnnotation. A null value removes
 // the field.
-func cordonPatch(live *unstructured.Unstructured, cordoned, leaving bool) map[string]any {
+func cordonPatch(live *corev1.Node, cordoned, leaving bool) map[string]any {
 	annotations, spec := map[string]any{LeavingAnnotation: nil}, map[string]any{"unschedulable": nil}
 	if leaving {
 		annotations[LeavingAnnotation] = "cordoned"
@@ -93,6 +88,6 @@ func cordonPatch(live *unstructured.Unstructured, cordoned, leaving bool) map[st
 	if cordoned {
 		spec["unschedulable"] = true
 	}
-	return map[string]any{"metadata": map[string]any{"resourceVersion": live.GetResourceVersion(),
+	return map[string]any{"metadata": map[string]any{"resourceVersion": live.ResourceVersion,
 		"annotations": annotations}, "spec": spec}
 }

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -34,16 +33,12 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 	if err != nil {
 		return retryProbe(ctx, err)
 	}
-	pods, err := c.ListOn(limited, p.Node)
+	pods, err := c.PodsOn(limited, p.Node)
 	if err != nil {
 		return retryProbe(ctx, err)
 	}
-	for _, item := range pods {
-		var pod corev1.Pod
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &pod); err != nil {
-			return "", err
-		}
-		if !critical(&pod) {
+	for _, pod := range pods {
+		if !critical(pod) {
 			continue
 		}
 		for _, s := range pod.Status.ContainerStatuses {

@@ -11,8 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -43,10 +43,9 @@ func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DrainTime) }
 // podsToEvict returns the Pods that must leave the node. A node that returns to service keeps critical Pods that
 // tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
 // the approver on a single control plane node.
-func (d Drain) podsToEvict(pods []unstructured.Unstructured) []*unstructured.Unstructured {
-	return slices.DeleteFunc(evictablePods(pods), func(pod *unstructured.Unstructured) bool {
-		class, _, _ := unstructured.NestedString(pod.Object, "spec", "priorityClassName")
-		return d.Returns && strings.HasPrefix(class, "system-") && ignoresCordons(pod)
+func (d Drain) podsToEvict(pods []*corev1.Pod) []*corev1.Pod {
+	return slices.DeleteFunc(evictablePods(pods), func(pod *corev1.Pod) bool {
+		return d.Returns && strings.HasPrefix(pod.Spec.PriorityClassName, "system-") && ignoresCordons(pod)
 	})
 }
 
@@ -75,7 +74,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if d.Dead && unresponsiveReason(node) != "" {
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	pods, err := c.ListOn(ctx, d.Node)
+	pods, err := c.PodsOn(ctx, d.Node)
 	if err != nil {
 		return resource.Observed{}, markTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 	}
@@ -84,7 +83,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present,
-		Values: map[string]string{"cordoned": resource.YesNo(isCordoned(node))}}
+		Values: map[string]string{"cordoned": resource.YesNo(node.Spec.Unschedulable)}}
 	if why := unresponsiveReason(node); why != "" {
 		o.Values["silent"] = why
 	}
@@ -99,11 +98,11 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		switch kept := blockingBudgets(pod, budgets); len(kept) {
 		case 0:
 		case 1:
-			o.Values["budget "+kept[0].id()] = kept[0].describe()
+			o.Values["budget "+kube.NameOf(kept[0])] = kept[0].describe()
 		default:
 			known = append(known, podBudgets)
 		}
-		o.Values["pod "+podID(pod)] = strings.Join(known, ",")
+		o.Values["pod "+kube.NameOf(pod)] = strings.Join(known, ",")
 	}
 	return o, nil
 }
@@ -189,8 +188,7 @@ func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error 
 	limit := min(d.timeout(), registerTime)
 	why, err := resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
 		_, node, err := d.API.node(ctx, env, d.Node)
-		if err != nil || node == nil || slices.ContainsFunc(taintItems(node),
-			func(t any) bool { return parseTaint(t).Key == corev1.TaintNodeUnschedulable }) {
+		if err != nil || node == nil || hasTaint(node, corev1.TaintNodeUnschedulable) {
 			return "", err
 		}
 		return "waiting for a controller manager to notice the cordon", nil

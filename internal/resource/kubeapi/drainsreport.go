@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -36,9 +37,9 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 		return nil, err
 	}
 	for _, b := range budgets {
-		if b.failed != "" || b.allowed == 0 && b.healthy > 0 {
+		if b.syncError() != "" || b.Status.DisruptionsAllowed == 0 && b.Status.CurrentHealthy > 0 {
 			found = append(found, fmt.Sprintf("PodDisruptionBudget %s allows no evictions, which blocks drains: it %s",
-				b.id(), b.describe()))
+				kube.NameOf(b), b.describe()))
 		}
 	}
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
@@ -66,13 +67,13 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 // lostPods returns warnings about the Pods and data that are lost when nodes are drained.
 func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	var alone, emptyDir []string
-	err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod"}, func(pod *unstructured.Unstructured) {
+	err := c.EachPod(ctx, "", func(pod *corev1.Pod) {
 		switch {
 		case staysOnNode(pod):
 		case metav1.GetControllerOfNoCopy(pod) == nil:
-			alone = append(alone, podID(pod))
+			alone = append(alone, kube.NameOf(pod))
 		case hasEmptyDir(pod):
-			emptyDir = append(emptyDir, podID(pod))
+			emptyDir = append(emptyDir, kube.NameOf(pod))
 		}
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -72,7 +72,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
-	node, err := c.Get(ctx, nodeRef(e.Node))
+	node, err := c.Node(ctx, e.Node, kube.Current)
 	if kube.IsNotFound(err) {
 		e.remaining = nil
 		return nil
@@ -100,15 +100,15 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	unreachable := unresponsiveReason(node)
 	e.remaining = nil
 	for _, pod := range pods {
-		l := remainingPod{name: podID(pod)}
-		if pod.GetDeletionTimestamp() != nil {
+		l := remainingPod{name: kube.NameOf(pod)}
+		if pod.DeletionTimestamp != nil {
 			l.why, l.remedy = explainTerminating(pod, unreachable, env.Kernel.Now())
-		} else if last, before := e.attempts[pod.GetUID()]; before {
+		} else if last, before := e.attempts[pod.UID]; before {
 			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
 		} else {
 			l.why = "was just scheduled"
 		}
-		if !e.initial[pod.GetUID()] && ignoresCordons(pod) {
+		if !e.initial[pod.UID] && ignoresCordons(pod) {
 			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
 			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
 				"that toleration, or scale the workload down during the drain"
@@ -119,15 +119,15 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 }
 
 // pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
-func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*unstructured.Unstructured, budgets []budget,
+func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets []budget,
 	err error) {
-	all, err := c.ListOn(ctx, e.Node)
+	all, err := c.PodsOn(ctx, e.Node)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
 	}
 	pods = e.podsToEvict(all)
-	if slices.ContainsFunc(pods, func(pod *unstructured.Unstructured) bool {
-		return pod.GetDeletionTimestamp() == nil
+	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		return pod.DeletionTimestamp == nil
 	}) {
 		budgets, err = allBudgets(ctx, c)
 	}
@@ -137,19 +137,19 @@ func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*unstructure
 // evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
 // yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
 func (e *evictor) evictDue(
-	ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget,
+	ctx context.Context, c *kube.Client, pods []*corev1.Pod, budgets []budget,
 ) bool {
 	if e.initial == nil {
 		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}
 		for _, pod := range pods {
-			e.initial[pod.GetUID()] = true
+			e.initial[pod.UID] = true
 		}
 	}
-	var due []*unstructured.Unstructured
+	var due []*corev1.Pod
 	for _, pod := range pods {
-		last, before := e.attempts[pod.GetUID()]
+		last, before := e.attempts[pod.UID]
 		switch {
-		case pod.GetDeletionTimestamp() != nil:
+		case pod.DeletionTimestamp != nil:
 		case !before, time.Since(last.at) >= evictRetryInterval, kube.BudgetCause(last.refused) != "" &&
 			len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
@@ -166,7 +166,7 @@ func (e *evictor) evictDue(
 	}
 	_ = asking.Wait()
 	for i, pod := range due {
-		e.attempts[pod.GetUID()] = evictionAttempt{time.Now(), answers[i]}
+		e.attempts[pod.UID] = evictionAttempt{time.Now(), answers[i]}
 	}
 	return len(due) > 0
 }
@@ -182,12 +182,12 @@ func refusal(refused error, kept []budget) (why, remedy string) {
 	case len(kept) > 1:
 		var names []string
 		for _, b := range kept {
-			names = append(names, b.id())
+			names = append(names, kube.NameOf(b))
 		}
 		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
 			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
 	case len(kept) == 1:
-		return fmt.Sprintf("PodDisruptionBudget %s %s", kept[0].id(), kept[0].describe()), more
+		return fmt.Sprintf("PodDisruptionBudget %s %s", kube.NameOf(kept[0]), kept[0].describe()), more
 	case cause != "":
 		return cause, more
 	}

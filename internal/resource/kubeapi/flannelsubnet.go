@@ -42,14 +42,14 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil || text == nil {
 		return o, err
 	}
-	live, _, err := f.API.ownNode(ctx, env, f.Node, (*kube.Client).GetCached)
+	live, _, err := f.API.ownNode(ctx, env, f.Node, kube.Cached)
 	if err != nil || live == nil {
 		return o, err
 	}
 	o.Values = map[string]string{
 		"subnets":   strings.Join(flannelSubnets(string(text)), ", "),
 		"ranges":    strings.Join(slices.Sorted(slices.Values(podRanges(live))), ", "),
-		"announced": resource.YesNo(live.GetAnnotations()[flannelAnnotation] == "true"),
+		"announced": resource.YesNo(live.Annotations[flannelAnnotation] == "true"),
 	}
 	return o, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -50,7 +51,7 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		return nil, err
 	}
 	var h Holders
-	err = c.Each(ctx, nodeRef(""), func(u *unstructured.Unstructured) { h.Nodes = append(h.Nodes, u.GetName()) })
+	err = c.EachNode(ctx, "", func(n *corev1.Node) { h.Nodes = append(h.Nodes, n.Name) })
 	if err == nil && !r.Before.IsZero() {
 		h.Pods, err = r.pods(ctx, c)
 	}
@@ -58,10 +59,10 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		h.Bundles, err = r.bundles(ctx, c)
 	}
 	if err == nil && r.KeyID != "" {
-		var old []*unstructured.Unstructured
+		var old []*corev1.Secret
 		old, err = oldTokenSecrets(ctx, c, r.KeyID)
-		for _, u := range old {
-			h.Secrets = append(h.Secrets, u.GetNamespace()+"/"+u.GetName())
+		for _, s := range old {
+			h.Secrets = append(h.Secrets, kube.NameOf(s))
 		}
 	}
 	return h, markTransient(err)
@@ -71,40 +72,32 @@ func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, erro
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	var pods []string
-	err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod"}, "status.phase=Running",
-		func(u *unstructured.Unstructured) {
-			_, static := u.GetAnnotations()["kubernetes.io/config.mirror"]
-			if !static && hasTokenVolume(u) && startedBefore(u, r.Before) {
-				if pods = append(pods, u.GetNamespace()+"/"+u.GetName()); len(pods) == mostHolderPods {
-					enough()
-				}
+	err := c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
+		_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
+		if !static && hasTokenVolume(pod) && startedBefore(pod, r.Before) {
+			if pods = append(pods, kube.NameOf(pod)); len(pods) == mostHolderPods {
+				enough()
 			}
-		})
+		}
+	})
 	if len(pods) >= mostHolderPods {
 		return pods[:mostHolderPods], nil
 	}
 	return pods, err
 }
 
-func hasTokenVolume(pod *unstructured.Unstructured) bool {
-	for _, volume := range mapsAt(pod.Object, "spec", "volumes") {
-		for _, source := range mapsAt(volume, "projected", "sources") {
-			if source["serviceAccountToken"] != nil {
-				return true
-			}
-		}
-	}
-	return false
+func hasTokenVolume(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.Projected != nil && slices.ContainsFunc(v.Projected.Sources,
+			func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
+	})
 }
 
 // startedBefore reports whether a running container or sidecar of the Pod started before the given time.
-func startedBefore(pod *unstructured.Unstructured, before time.Time) bool {
-	for _, list := range []string{"containerStatuses", "initContainerStatuses"} {
-		for _, status := range mapsAt(pod.Object, "status", list) {
-			text, _, _ := unstructured.NestedString(status, "state", "running", "startedAt")
-			if at, err := time.Parse(time.RFC3339, text); err == nil && at.Before(before) {
-				return true
-			}
+func startedBefore(pod *corev1.Pod, before time.Time) bool {
+	for _, s := range slices.Concat(pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses) {
+		if r := s.State.Running; r != nil && !r.StartedAt.IsZero() && r.StartedAt.Time.Before(before) {
+			return true
 		}
 	}
 	return false

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"golang.org/x/mod/semver"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -67,8 +67,6 @@ const (
 // ID is named after the node.
 func (n Node) ID() resource.ID { return resource.ID{Kind: "node", Name: n.Name} }
 
-func nodeRef(name string) kube.Ref { return kube.Ref{APIVersion: "v1", Kind: "Node", Name: name} }
-
 // Observe records the labels ("label KEY") and taints ("taint KEY:EFFECT") that are desired or that Kubewright set
 // earlier, and the names of those set earlier ("set labels", "set taints"). For a node with LeavingAnnotation, it
 // records whether the node is still cordoned ("leaving": yes or no).
@@ -81,40 +79,33 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	annotations := live.GetAnnotations()
-	labels := live.GetLabels()
+	annotations := live.Annotations
+	labels := live.Labels
 	for _, key := range union(n.labelNames(), splitList(annotations[labelsAnnotation])) {
 		if value, ok := labels[key]; ok {
 			o.Values["label "+key] = value
 		}
 	}
 	wanted := union(n.taintNames(), splitList(annotations[taintsAnnotation]))
-	for _, item := range taintItems(live) {
-		if t := parseTaint(item); slices.Contains(wanted, t.name()) {
-			o.Values["taint "+t.name()] = t.Value
+	for _, t := range live.Spec.Taints {
+		if slices.Contains(wanted, taintName(t)) {
+			o.Values["taint "+taintName(t)] = t.Value
 		}
 	}
 	o.Values["set labels"], o.Values["set taints"] = annotations[labelsAnnotation], annotations[taintsAnnotation]
-	o.Values["kubelet"], o.Values["runtime"] = kubeletVersion(live), runtimeName(live)
+	o.Values["kubelet"], o.Values["runtime"] = live.Status.NodeInfo.KubeletVersion, runtimeName(live)
 	if n.Replaces != "" {
 		o.Values["replaced"] = annotations[replacedAnnotation]
 	}
 	if isLeaving(live) {
-		o.Values["leaving"] = resource.YesNo(isCordoned(live))
+		o.Values["leaving"] = resource.YesNo(live.Spec.Unschedulable)
 	}
 	return o, nil
 }
 
-// kubeletVersion returns the kubelet version that a node reports.
-func kubeletVersion(node *unstructured.Unstructured) string {
-	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "kubeletVersion")
-	return version
-}
-
 // runtimeName returns the name of the container runtime that a node reports.
-func runtimeName(node *unstructured.Unstructured) string {
-	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "containerRuntimeVersion")
-	name, _, _ := strings.Cut(version, "://")
+func runtimeName(node *corev1.Node) string {
+	name, _, _ := strings.Cut(node.Status.NodeInfo.ContainerRuntimeVersion, "://")
 	return name
 }
 
@@ -131,18 +122,11 @@ func splitList(s string) []string {
 	return strings.Split(s, ",")
 }
 
-// taintItems returns a node's taints unparsed, which preserves the timestamps that controllers add to some.
-func taintItems(node *unstructured.Unstructured) []any {
-	list, _, _ := unstructured.NestedSlice(node.Object, "spec", "taints")
-	return list
-}
+// taintName is like NodeTaint.name for a taint from the API.
+func taintName(t corev1.Taint) string { return NodeTaint{Key: t.Key, Effect: string(t.Effect)}.name() }
 
-func parseTaint(item any) NodeTaint {
-	m, _ := item.(map[string]any)
-	key, _ := m["key"].(string)
-	value, _ := m["value"].(string)
-	effect, _ := m["effect"].(string)
-	return NodeTaint{key, value, effect}
+func hasTaint(node *corev1.Node, key string) bool {
+	return slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == key })
 }
 
 func (n Node) labelNames() []string { return slices.Sorted(maps.Keys(n.Labels)) }
@@ -236,9 +220,9 @@ func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 
 // changeNode applies a JSON merge patch that is computed from the live node and is valid only for that resource
 // version. A nil patch changes nothing. After a conflict with a controller, it reads the node again and retries.
-func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstructured,
-	patch func(live *unstructured.Unstructured) map[string]any) error {
-	ref := kube.RefOf(live)
+func changeNode(ctx context.Context, c *kube.Client, live *corev1.Node,
+	patch func(live *corev1.Node) map[string]any) error {
+	ref := kube.NodeRef(live.Name)
 	for range 5 {
 		change := patch(live)
 		if change == nil {
@@ -255,7 +239,7 @@ func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstruct
 			}
 			return nil
 		}
-		if live, err = c.Get(ctx, ref); err != nil {
+		if live, err = c.Node(ctx, ref.Name, kube.Current); err != nil {
 			return markTransient(fmt.Errorf("reading node %s: %w", ref.Name, err))
 		}
 	}
@@ -265,7 +249,7 @@ func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstruct
 
 // waitRegistered waits until the node exists and reports the required kubelet and runtime.
 func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
-	c *kube.Client, live *unstructured.Unstructured, err error,
+	c *kube.Client, live *corev1.Node, err error,
 ) {
 	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		c, live, err = n.API.node(ctx, env, n.Name)
@@ -275,8 +259,8 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 			return err.Error(), nil
 		case err == nil && live == nil:
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
-		case err == nil && n.wrongKubelet(kubeletVersion(live)):
-			return fmt.Sprintf("its kubelet still reports version %s", kubeletVersion(live)), nil
+		case err == nil && n.wrongKubelet(live.Status.NodeInfo.KubeletVersion):
+			return fmt.Sprintf("its kubelet still reports version %s", live.Status.NodeInfo.KubeletVersion), nil
 		case err == nil && n.Runtime != "" && runtimeName(live) != n.Runtime:
 			return fmt.Sprintf("its kubelet still reports %s", runtimeName(live)), nil
 		}
@@ -291,8 +275,8 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 
 // patch returns the JSON merge patch for the node. Null values remove labels and annotations. The list of taints is
 // replaced as a whole, so the patch is valid only for this resource version.
-func (n Node) patch(live *unstructured.Unstructured) map[string]any {
-	was := live.GetAnnotations()
+func (n Node) patch(live *corev1.Node) map[string]any {
+	was := live.Annotations
 	labels := map[string]any{}
 	for _, key := range splitList(was[labelsAnnotation]) {
 		labels[key] = nil
@@ -300,16 +284,12 @@ func (n Node) patch(live *unstructured.Unstructured) map[string]any {
 	for key, value := range n.Labels {
 		labels[key] = value
 	}
-	taints := slices.DeleteFunc(taintItems(live), func(item any) bool {
-		name := parseTaint(item).name()
+	taints := slices.DeleteFunc(slices.Clone(live.Spec.Taints), func(t corev1.Taint) bool {
+		name := taintName(t)
 		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name)
 	})
 	for _, t := range n.Taints {
-		item := map[string]any{"key": t.Key, "effect": t.Effect}
-		if t.Value != "" {
-			item["value"] = t.Value
-		}
-		taints = append(taints, item)
+		taints = append(taints, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
 	}
 	annotations := map[string]any{labelsAnnotation: nil, taintsAnnotation: nil}
 	if len(n.Labels) > 0 {
@@ -326,7 +306,7 @@ func (n Node) patch(live *unstructured.Unstructured) map[string]any {
 		annotations[LeavingAnnotation], spec["unschedulable"] = nil, nil
 	}
 	return map[string]any{
-		"metadata": map[string]any{"resourceVersion": live.GetResourceVersion(), "labels": labels,
+		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "labels": labels,
 			"annotations": annotations},
 		"spec": spec,
 	}

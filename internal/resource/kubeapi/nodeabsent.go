@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -63,8 +64,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		Values: map[string]string{"registered": resource.YesNo(l.node != nil), "pods": fmt.Sprint(len(l.pods)),
 			"volumes": fmt.Sprint(len(l.volumes))}}
 	if l.node != nil {
-		ready, _ := nodeReady(l.node)
-		o.Values["ready"] = resource.YesNo(ready)
+		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(l.node))
 	}
 	return o, nil
 }
@@ -88,29 +88,29 @@ func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 
 // remains holds the remaining objects of a node.
 type remains struct {
-	node          *unstructured.Unstructured // nil if the Node does not exist
-	pods, volumes []*unstructured.Unstructured
+	node    *corev1.Node // nil if the Node does not exist
+	pods    []*corev1.Pod
+	volumes []*unstructured.Unstructured
 }
 
 // findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
 // components: Pods held by finalizers, and attachments that a driver is detaching.
 func (n NodeAbsent) findRemains(ctx context.Context, c *kube.Client) (remains, error) {
 	var l remains
-	node, err := c.Get(ctx, nodeRef(n.Name))
+	node, err := c.Node(ctx, n.Name, kube.Current)
 	switch {
 	case err == nil:
 		l.node = node
 	case !kube.IsNotFound(err):
 		return l, markTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
-	pods, err := c.ListOn(ctx, n.Name)
+	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
 		return l, markTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
-	for i := range pods {
-		if grace := pods[i].GetDeletionGracePeriodSeconds(); grace == nil || *grace > 0 ||
-			len(pods[i].GetFinalizers()) == 0 {
-			l.pods = append(l.pods, &pods[i])
+	for _, pod := range pods {
+		if grace := pod.DeletionGracePeriodSeconds; grace == nil || *grace > 0 || len(pod.Finalizers) == 0 {
+			l.pods = append(l.pods, pod)
 		}
 	}
 	attached, err := c.List(ctx, kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}, "")
@@ -150,8 +150,8 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	if err != nil {
 		return "", err
 	}
-	if l.node != nil && l.node.GetDeletionTimestamp() == nil {
-		if err := c.Delete(ctx, nodeRef(n.Name)); err != nil {
+	if l.node != nil && l.node.DeletionTimestamp == nil {
+		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
 			return "", markTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
 		if l, err = n.findRemains(ctx, c); err != nil {
@@ -159,7 +159,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		}
 	}
 	switch {
-	case l.node != nil && l.node.GetDeletionTimestamp() == nil:
+	case l.node != nil && l.node.DeletionTimestamp == nil:
 		return fmt.Sprintf("node %s was registered again: stop its kubelet first", n.Name), nil
 	case l.node != nil:
 		return fmt.Sprintf(
@@ -168,7 +168,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	}
 	for _, pod := range l.pods {
 		if err := c.DeleteNow(ctx, pod); err != nil {
-			return "", markTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w", podID(pod), n.Name,
+			return "", markTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w", kube.NameOf(pod), n.Name,
 				err))
 		}
 	}
@@ -178,7 +178,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		}
 	}
 	if len(l.pods) > 0 {
-		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, podID(l.pods[0])), nil
+		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(l.pods[0])), nil
 	}
 	for _, v := range l.volumes {
 		if err := c.Delete(ctx, kube.RefOf(v)); err != nil {
@@ -193,19 +193,19 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 // elsewhere. A node stays Ready for a while after its host is gone (--node-monitor-grace-period, 50 s), so the check
 // watches the kubelet's lease, which is renewed four times per lease duration (pkg/kubelet, Kubernetes v1.37).
 func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c *kube.Client) error {
-	node, err := c.Get(ctx, nodeRef(n.Name))
+	node, err := c.Node(ctx, n.Name, kube.Current)
 	if kube.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return markTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
-	pods, err := c.ListOn(ctx, n.Name)
+	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
 		return markTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
 	run := evictablePods(pods)
-	if ready, _ := nodeReady(node); !ready || len(run) == 0 {
+	if !kube.IsNodeReady(node) || len(run) == 0 {
 		return nil
 	}
 	first, duration, err := n.leaseRenewal(ctx, c)
@@ -227,7 +227,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
 			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+
 			"the command again",
-		n.Name, len(run), plural(len(run), "Pod", "Pods"), podID(run[0]), n.Name)
+		n.Name, len(run), plural(len(run), "Pod", "Pods"), kube.NameOf(run[0]), n.Name)
 }
 
 // leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.

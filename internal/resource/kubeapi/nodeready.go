@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -28,7 +28,7 @@ func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error)
 	if err != nil {
 		return retryProbe(ctx, err)
 	}
-	node, err := c.Get(limited, nodeRef(p.Name))
+	node, err := c.Node(limited, p.Name, kube.Current)
 	if kube.IsNotFound(err) {
 		return fmt.Sprintf("the kubelet of %s has not registered its node", p.Name), nil
 	}
@@ -52,39 +52,24 @@ func retryProbe(ctx context.Context, err error) (string, error) {
 }
 
 // nodeReady reports whether a node is Ready, and if not, why.
-func nodeReady(node *unstructured.Unstructured) (ready bool, why string) {
-	status, reason, message := condition(node, "Ready")
+func nodeReady(node *corev1.Node) (ready bool, why string) {
+	c := kube.NodeCondition(node, corev1.NodeReady)
 	switch {
-	case status == "True":
+	case c.Status == corev1.ConditionTrue:
 		return true, ""
-	case status == "":
+	case c.Status == "":
 		return false, "its kubelet has not reported a status yet"
-	case message == "":
-		return false, reason
+	case c.Message == "":
+		return false, c.Reason
 	}
-	return false, reason + ": " + message
+	return false, c.Reason + ": " + c.Message
 }
 
 // unresponsiveReason returns the details of the Ready condition if the kubelet has stopped reporting. It is empty if
 // the kubelet reports, whether or not the node is Ready.
-func unresponsiveReason(node *unstructured.Unstructured) string {
-	if status, reason, message := condition(node, "Ready"); status == "Unknown" {
-		return resource.WithReason(reason, message)
+func unresponsiveReason(node *corev1.Node) string {
+	if c := kube.NodeCondition(node, corev1.NodeReady); c.Status == corev1.ConditionUnknown {
+		return resource.WithReason(c.Reason, c.Message)
 	}
 	return ""
-}
-
-// condition returns an object's condition of the given type. The status is empty if there is no such condition.
-func condition(u *unstructured.Unstructured, kind string) (status, reason, message string) {
-	list, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
-	for _, item := range list {
-		c, _ := item.(map[string]any)
-		if c["type"] == kind {
-			status, _ = c["status"].(string)
-			reason, _ = c["reason"].(string)
-			message, _ = c["message"].(string)
-			return status, reason, message
-		}
-	}
-	return "", "", ""
 }

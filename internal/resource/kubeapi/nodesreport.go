@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -51,41 +52,38 @@ func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.List(ctx, nodeRef(""), "")
+	list, err := c.Nodes(ctx, kube.Current)
 	if err != nil {
 		return nil, markTransient(err)
 	}
 	found := []NodeFound{}
 	for _, n := range list {
-		found = append(found, nodeFound(&n))
+		found = append(found, nodeFound(n))
 	}
 	slices.SortFunc(found, func(a, b NodeFound) int { return strings.Compare(a.Name, b.Name) })
 	return found, nil
 }
 
-func nodeFound(n *unstructured.Unstructured) NodeFound {
-	f := NodeFound{Name: n.GetName()}
+func nodeFound(n *corev1.Node) NodeFound {
+	f := NodeFound{
+		Name: n.Name, Cordoned: n.Spec.Unschedulable, PodRanges: podRanges(n),
+		Kubelet: n.Status.NodeInfo.KubeletVersion, Runtime: n.Status.NodeInfo.ContainerRuntimeVersion,
+		Uninitialized: hasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
+	}
 	f.Ready, f.Why = nodeReady(n)
-	f.Cordoned, _, _ = unstructured.NestedBool(n.Object, "spec", "unschedulable")
-	f.Uninitialized = slices.ContainsFunc(mapsAt(n.Object, "spec", "taints"), func(taint map[string]any) bool {
-		return taint["key"] == "node.cloudprovider.kubernetes.io/uninitialized"
-	})
-	for _, kind := range []string{"MemoryPressure", "DiskPressure", "PIDPressure"} {
-		if status, _, _ := condition(n, kind); status == "True" {
-			f.Pressure = append(f.Pressure, kind)
+	for _, kind := range []corev1.NodeConditionType{
+		corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure,
+	} {
+		if kube.NodeCondition(n, kind).Status == corev1.ConditionTrue {
+			f.Pressure = append(f.Pressure, string(kind))
 		}
 	}
-	f.Kubelet, _, _ = unstructured.NestedString(n.Object, "status", "nodeInfo", "kubeletVersion")
-	f.Runtime, _, _ = unstructured.NestedString(n.Object, "status", "nodeInfo", "containerRuntimeVersion")
-	addresses, _, _ := unstructured.NestedSlice(n.Object, "status", "addresses")
-	for _, item := range addresses {
-		a, _ := item.(map[string]any)
-		if address, _ := a["address"].(string); a["type"] == "InternalIP" && address != "" {
-			f.Addresses = append(f.Addresses, address)
+	for _, a := range n.Status.Addresses {
+		if a.Type == corev1.NodeInternalIP && a.Address != "" {
+			f.Addresses = append(f.Addresses, a.Address)
 		}
 	}
-	f.PodRanges = podRanges(n)
-	for label := range n.GetLabels() {
+	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, "node-role.kubernetes.io/"); ok && role != "" {
 			f.Roles = append(f.Roles, role)
 		}

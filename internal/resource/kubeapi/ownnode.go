@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -22,14 +22,12 @@ func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*ku
 }
 
 // node reads a Node. It returns nil if the Node does not exist.
-func (a API) node(ctx context.Context, env *resource.Env, name string) (
-	*kube.Client, *unstructured.Unstructured, error,
-) {
+func (a API) node(ctx context.Context, env *resource.Env, name string) (*kube.Client, *corev1.Node, error) {
 	c, err := a.open(ctx, env)
 	if err != nil {
 		return nil, nil, err
 	}
-	node, err := c.Get(ctx, nodeRef(name))
+	node, err := c.Node(ctx, name, kube.Current)
 	switch {
 	case kube.IsNotFound(err):
 		return c, nil, nil
@@ -39,20 +37,17 @@ func (a API) node(ctx context.Context, env *resource.Env, name string) (
 	return c, node, nil
 }
 
-// getFunc reads an object, either from the API server's cache or uncached.
-type getFunc func(c *kube.Client, ctx context.Context, of kube.Ref) (*unstructured.Unstructured, error)
-
 // ownNode returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
 // responds, asked is false and the result is inconclusive.
 //
 // Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
 // query at once. Callers that remove something based on the result must read uncached.
-func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read getFunc) (
-	live *unstructured.Unstructured, asked bool, err error,
+func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read kube.Freshness) (
+	live *corev1.Node, asked bool, err error,
 ) {
 	c, err := a.asKubelet(ctx, env, node)
 	if err == nil {
-		live, err = read(c, ctx, nodeRef(node))
+		live, err = c.Node(ctx, node, read)
 	}
 	switch {
 	case err == nil:

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -51,7 +51,7 @@ type strays struct {
 // strayPods holds the Pods that must be replaced.
 type strayPods struct {
 	// managed are the Pods that a controller will replace.
-	managed []*unstructured.Unstructured
+	managed []*corev1.Pod
 	// unmanaged are the names of the Pods that nothing would re-create.
 	unmanaged []string
 	// leases maps host-local's lease files to sandbox IDs, for Pods connected by the wrong method.
@@ -60,7 +60,7 @@ type strayPods struct {
 
 // findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
 // exist, or the API is unreachable.
-func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read getFunc) (strays, error) {
+func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read kube.Freshness) (strays, error) {
 	live, _, err := p.API.ownNode(ctx, env, p.Node, read)
 	if err != nil || live == nil {
 		return strays{}, err
@@ -101,7 +101,7 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil {
 		return strayPods{}, err
 	}
-	pods, err := c.ListOn(ctx, p.Node)
+	pods, err := c.PodsOn(ctx, p.Node)
 	if err != nil {
 		return strayPods{}, markTransient(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
 	}
@@ -113,22 +113,20 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 // sortStrays separates Pods that have a controller from those that nothing would re-create. It ignores Pods that were
 // deleted from the API, which the kubelet is already stopping. Static Pods are recognized by annotation, because their
 // mirror Pods have different UIDs.
-func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) strayPods {
+func sortStrays(running []*cri.PodSandbox, pods []*corev1.Pod) strayPods {
 	var found strayPods
 	for _, s := range running {
-		i := slices.IndexFunc(pods, func(pod unstructured.Unstructured) bool {
-			return string(pod.GetUID()) == s.GetLabels()["io.kubernetes.pod.uid"]
+		i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool {
+			return string(pod.UID) == s.GetLabels()["io.kubernetes.pod.uid"]
 		})
 		switch {
-		case i >= 0 && metav1.GetControllerOfNoCopy(&pods[i]) != nil:
-			found.managed = append(found.managed, &pods[i])
+		case i >= 0 && metav1.GetControllerOfNoCopy(pods[i]) != nil:
+			found.managed = append(found.managed, pods[i])
 		case i >= 0, s.GetAnnotations()["kubernetes.io/config.source"] == "file":
 			found.unmanaged = append(found.unmanaged, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
 		}
 	}
-	slices.SortFunc(found.managed, func(a, b *unstructured.Unstructured) int {
-		return strings.Compare(podID(a), podID(b))
-	})
+	slices.SortFunc(found.managed, byName)
 	slices.Sort(found.unmanaged)
 	return found
 }
@@ -136,7 +134,7 @@ func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) str
 // Observe records the node's Pod CIDRs ("ranges"), stray bridge addresses ("bridge"), and stray Pods that have a
 // controller ("pods"). Stray Pods without a controller only cause a warning, because the user must re-create them.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	found, err := p.findStrays(ctx, env, (*kube.Client).GetCached)
+	found, err := p.findStrays(ctx, env, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -148,7 +146,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 		addresses = append(addresses, a.Masked().String())
 	}
 	for _, pod := range found.managed {
-		pods = append(pods, podID(pod))
+		pods = append(pods, kube.NameOf(pod))
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{
 		"ranges": strings.Join(ranges, ", "),
@@ -191,7 +189,7 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 // Apply evicts the stray Pods, waits until they have terminated, and removes the old addresses from the bridge. The
 // bridge gets its new address when the next Pod starts.
 func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	found, err := p.findStrays(ctx, env, (*kube.Client).Get)
+	found, err := p.findStrays(ctx, env, kube.Current)
 	if err != nil {
 		return err
 	}
@@ -200,7 +198,7 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 			return err
 		}
 		// A new Pod may have changed the bridge.
-		if found, err = p.findStrays(ctx, env, (*kube.Client).Get); err != nil {
+		if found, err = p.findStrays(ctx, env, kube.Current); err != nil {
 			return err
 		}
 	}
@@ -246,12 +244,12 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 	var whys []string
 	for _, pod := range found.managed {
 		var why, remedy string
-		if pod.GetDeletionTimestamp() != nil {
+		if pod.DeletionTimestamp != nil {
 			why, remedy = explainTerminating(pod, "", env.Kernel.Now())
 		} else {
 			why, remedy = refusal(evictStray(ctx, c, pod), nil)
 		}
-		whys = append(whys, podID(pod)+" "+why)
+		whys = append(whys, kube.NameOf(pod)+" "+why)
 		if remedy != "" && !slices.Contains(remedies, remedy) {
 			remedies = append(remedies, remedy)
 		}
@@ -262,9 +260,9 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 // evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a
 // kubelet on its own node. An unready Pod is deleted regardless of its budget: it can never become ready with its
 // address, and the budget may be waiting for exactly that Pod.
-func evictStray(ctx context.Context, c *kube.Client, pod *unstructured.Unstructured) error {
+func evictStray(ctx context.Context, c *kube.Client, pod *corev1.Pod) error {
 	err := c.Evict(ctx, pod)
-	if ready, _, _ := condition(pod, "Ready"); kube.BudgetCause(err) != "" && ready == "False" {
+	if kube.BudgetCause(err) != "" && kube.PodCondition(pod, corev1.PodReady).Status == corev1.ConditionFalse {
 		return c.DeleteGracefully(ctx, pod)
 	}
 	return err

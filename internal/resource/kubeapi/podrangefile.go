@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -76,7 +76,7 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 	if err != nil {
 		return "", err
 	}
-	node, err := c.GetCached(ctx, nodeRef(f.Node))
+	node, err := c.Node(ctx, f.Node, kube.Cached)
 	if kube.IsNotFound(err) {
 		return "", nil
 	}
@@ -96,12 +96,11 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 }
 
 // podRanges returns a node's Pod CIDRs, primary IP family first.
-func podRanges(node *unstructured.Unstructured) []string {
-	list, _, _ := unstructured.NestedStringSlice(node.Object, "spec", "podCIDRs")
-	if one, _, _ := unstructured.NestedString(node.Object, "spec", "podCIDR"); len(list) == 0 && one != "" {
-		return []string{one}
+func podRanges(node *corev1.Node) []string {
+	if len(node.Spec.PodCIDRs) == 0 && node.Spec.PodCIDR != "" {
+		return []string{node.Spec.PodCIDR}
 	}
-	return list
+	return node.Spec.PodCIDRs
 }
 
 // written returns the Pod CIDRs in the existing file, or "" if the rest of the file does not match the template.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -57,7 +58,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
 	for _, p := range policies {
-		found.Policies = append(found.Policies, p.GetNamespace()+"/"+p.GetName())
+		found.Policies = append(found.Policies, kube.NameOf(&p))
 		if p.GetNamespace() == metav1.NamespaceSystem {
 			labels = []string{dnsPods} // a policy may block all other Pods
 		}
@@ -67,12 +68,12 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	}
 	slices.Sort(found.Policies)
 	for _, l := range labels {
-		pods, err := c.List(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: metav1.NamespaceSystem}, l)
+		pods, err := c.Pods(ctx, metav1.NamespaceSystem, l, kube.Current)
 		if err != nil {
 			return nil, markTransient(err)
 		}
 		for _, p := range pods {
-			if t := podTarget(&p); len(t.At) > 0 {
+			if t := podTarget(p); len(t.At) > 0 {
 				found.Pods = append(found.Pods, t)
 			}
 		}
@@ -88,19 +89,14 @@ func limitsEgress(p *unstructured.Unstructured) bool {
 
 // podTarget returns the addresses on which a Pod listens. It returns none if the Pod is not ready or uses the host
 // network.
-func podTarget(p *unstructured.Unstructured) PodTarget {
-	t := PodTarget{Name: p.GetNamespace() + "/" + p.GetName()}
-	t.Node, _, _ = unstructured.NestedString(p.Object, "spec", "nodeName")
-	onHost, _, _ := unstructured.NestedBool(p.Object, "spec", "hostNetwork")
-	if ready, _, _ := condition(p, "Ready"); onHost || ready != "True" || p.GetDeletionTimestamp() != nil {
+func podTarget(pod *corev1.Pod) PodTarget {
+	t := PodTarget{Name: kube.NameOf(pod), Node: pod.Spec.NodeName}
+	if pod.Spec.HostNetwork || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil {
 		return t
 	}
-	port := tcpPort(p)
-	addresses, _, _ := unstructured.NestedSlice(p.Object, "status", "podIPs")
-	for _, item := range addresses {
-		has, _ := item.(map[string]any)
-		text, _ := has["ip"].(string)
-		if a, err := netip.ParseAddr(text); err == nil && port != 0 {
+	port := tcpPort(pod)
+	for _, ip := range pod.Status.PodIPs {
+		if a, err := netip.ParseAddr(ip.IP); err == nil && port != 0 {
 			t.At = append(t.At, netip.AddrPortFrom(a, port))
 		}
 	}
@@ -108,15 +104,11 @@ func podTarget(p *unstructured.Unstructured) PodTarget {
 }
 
 // tcpPort returns the first TCP port that a Pod declares.
-func tcpPort(p *unstructured.Unstructured) uint16 {
-	containers, _, _ := unstructured.NestedSlice(p.Object, "spec", "containers")
-	for _, item := range containers {
-		c, _ := item.(map[string]any)
-		ports, _, _ := unstructured.NestedSlice(c, "ports")
-		for _, item := range ports {
-			port, _ := item.(map[string]any)
-			if number, _ := port["containerPort"].(int64); port["protocol"] == "TCP" && number > 0 && number < 1<<16 {
-				return uint16(number)
+func tcpPort(pod *corev1.Pod) uint16 {
+	for _, c := range pod.Spec.Containers {
+		for _, port := range c.Ports {
+			if n := port.ContainerPort; port.Protocol == corev1.ProtocolTCP && n > 0 && n < 1<<16 {
+				return uint16(n)
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package kubeapi
 import (
 	"slices"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 )
 
 // Prerequisites are the components that the user must install in a new cluster before its nodes accept ordinary Pods.
@@ -30,16 +30,13 @@ func (p Prerequisites) Missing(nodes []NodeFound) Prerequisites {
 
 // holdBack reports whether the Pods are waiting for the user to install a prerequisite. If any Pod was scheduled, the
 // prerequisites were once present, and their absence is an outage.
-func (p Prerequisites) holdBack(nodes, pods []unstructured.Unstructured) bool {
-	if !p.Any() || slices.ContainsFunc(pods, func(pod unstructured.Unstructured) bool {
-		on, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName")
-		return on != ""
-	}) {
+func (p Prerequisites) holdBack(nodes []*corev1.Node, pods []*corev1.Pod) bool {
+	if !p.Any() || slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" }) {
 		return false
 	}
 	var found []NodeFound
 	for _, n := range nodes {
-		found = append(found, nodeFound(&n))
+		found = append(found, nodeFound(n))
 	}
 	return p.Missing(found).Any()
 }

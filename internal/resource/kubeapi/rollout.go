@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -63,9 +64,9 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if err != nil {
 		return retryProbe(ctx, err)
 	}
-	why, err := p.status(limited, env, c, false)
+	why, err := p.status(limited, env, c, kube.Cached)
 	if err == nil && why == "" { // confirm uncached: the cache may predate the apply or miss new nodes
-		why, err = p.status(limited, env, c, true)
+		why, err = p.status(limited, env, c, kube.Current)
 	}
 	if err != nil {
 		return retryProbe(ctx, err)
@@ -73,15 +74,11 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 	return why, nil
 }
 
-// lister lists objects by label: kube.Client's List or ListCached.
-type lister func(ctx context.Context, of kube.Ref, labels string) ([]unstructured.Unstructured, error)
-
-// status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete. Unless fresh
-// is set, it reads from the API server's cache.
-func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, fresh bool) (string, error) {
-	get, list := c.GetCached, lister(c.ListCached)
-	if fresh {
-		get, list = c.Get, c.List
+// status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete.
+func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness) (string, error) {
+	get := c.Get
+	if read == kube.Cached {
+		get = c.GetCached
 	}
 	u, err := get(ctx, p.ref())
 	if kube.IsNotFound(err) {
@@ -92,14 +89,14 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	}
 	why := rolloutProgress(u, 0)
 	if why == "" {
-		return p.recentCrash(ctx, env, c, list, u)
+		return p.recentCrash(ctx, env, c, read, u)
 	}
-	nodes, err := list(ctx, nodeRef(""), "")
+	nodes, err := c.Nodes(ctx, read)
 	if err != nil {
 		return "", err
 	}
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
-	pods, err := workloadPods(ctx, list, u)
+	pods, err := workloadPods(ctx, c, read, u)
 	if err == nil && p.After.holdBack(nodes, pods) {
 		return "", nil
 	}
@@ -135,14 +132,14 @@ const logTime = 2 * time.Second
 // recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
 // skips the check if all Pods have been ready for long enough to be available.
 func (p Rollout) recentCrash(
-	ctx context.Context, env *resource.Env, c *kube.Client, list lister, u *unstructured.Unstructured,
+	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
 ) (string, error) {
 	ready, _, _ := unstructured.NestedInt64(u.Object, "status", "numberReady")
 	available, _, _ := unstructured.NestedInt64(u.Object, "status", "numberAvailable")
 	if p.Kind != "DaemonSet" || available >= ready {
 		return "", nil
 	}
-	pods, err := workloadPods(ctx, list, u)
+	pods, err := workloadPods(ctx, c, read, u)
 	if err != nil {
 		return "", err
 	}
@@ -154,11 +151,11 @@ func (p Rollout) recentCrash(
 }
 
 // toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
-func toleratedMissing(kind string, nodes, pods []unstructured.Unstructured) int64 {
+func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int64 {
 	n := int64(0)
 	if kind == "DaemonSet" {
 		for _, node := range nodes {
-			if ok, _ := nodeReady(&node); !ok {
+			if !kube.IsNodeReady(node) {
 				n++
 			}
 		}
@@ -166,12 +163,10 @@ func toleratedMissing(kind string, nodes, pods []unstructured.Unstructured) int6
 	}
 	unreachable := map[string]bool{}
 	for _, node := range nodes {
-		status, _, _ := condition(&node, "Ready")
-		unreachable[node.GetName()] = status == "Unknown"
+		unreachable[node.Name] = kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
 	}
 	for _, pod := range pods {
-		if on, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName"); unreachable[on] &&
-			pod.GetDeletionTimestamp() == nil {
+		if unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil {
 			n++
 		}
 	}
@@ -211,7 +206,9 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 }
 
 // workloadPods returns the Pods that a workload's selector matches.
-func workloadPods(ctx context.Context, list lister, u *unstructured.Unstructured) ([]unstructured.Unstructured, error) {
+func workloadPods(
+	ctx context.Context, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+) ([]*corev1.Pod, error) {
 	m, _, err := unstructured.NestedMap(u.Object, "spec", "selector")
 	if err != nil {
 		return nil, err
@@ -224,5 +221,5 @@ func workloadPods(ctx context.Context, list lister, u *unstructured.Unstructured
 	if err != nil {
 		return nil, err
 	}
-	return list(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: u.GetNamespace()}, selector.String())
+	return c.Pods(ctx, u.GetNamespace(), selector.String(), read)
 }

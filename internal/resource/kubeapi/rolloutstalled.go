@@ -2,9 +2,9 @@ package kubeapi
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -51,8 +51,8 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 			if len(due) > 0 && !steady {
 				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
 			}
-			for i := range due {
-				if err := c.DeleteGracefully(ctx, &due[i]); err != nil {
+			for _, pod := range due {
+				if err := c.DeleteGracefully(ctx, pod); err != nil {
 					return "", markTransient(err)
 				}
 				replaced = true
@@ -72,7 +72,7 @@ func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string
 }
 
 func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
-	c *kube.Client, due []unstructured.Unstructured, steady bool,
+	c *kube.Client, due []*corev1.Pod, steady bool,
 ) {
 	c, err := r.Of.API.open(ctx, env)
 	if err != nil || r.Of.Kind != "DaemonSet" {
@@ -82,8 +82,8 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	if err != nil {
 		return nil, nil, false
 	}
-	nodes, errNodes := c.ListCached(ctx, nodeRef(""), "")
-	pods, err := workloadPods(ctx, c.List, set)
+	nodes, errNodes := c.Nodes(ctx, kube.Cached)
+	pods, err := workloadPods(ctx, c, kube.Current, set)
 	if err != nil || errNodes != nil {
 		return nil, nil, false
 	}
@@ -93,13 +93,13 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 
 // stalledPods returns the next Pods to replace, and whether every Ready node has a Pod that has been ready for long
 // enough.
-func stalledPods(set *unstructured.Unstructured, nodes, pods []unstructured.Unstructured, now time.Time) (
-	due []unstructured.Unstructured, steady bool,
+func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod, now time.Time) (
+	due []*corev1.Pod, steady bool,
 ) {
 	alive, atOnce := map[string]bool{}, (len(nodes)+9)/10
 	for _, node := range nodes {
-		if ready, _ := nodeReady(&node); ready {
-			alive[node.GetName()] = true
+		if kube.IsNodeReady(node) {
+			alive[node.Name] = true
 		}
 	}
 	if len(nodes)-len(alive) < atOnce {
@@ -108,18 +108,15 @@ func stalledPods(set *unstructured.Unstructured, nodes, pods []unstructured.Unst
 	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
 	current, served := set.GetAnnotations()["deprecated.daemonset.template.generation"], 0
 	for _, pod := range pods {
-		if on, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName"); !alive[on] ||
-			pod.GetDeletionTimestamp() != nil {
+		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil {
 			continue
 		}
-		if pod.GetLabels()["pod-template-generation"] != current && len(due) < atOnce {
+		if pod.Labels["pod-template-generation"] != current && len(due) < atOnce {
 			due = append(due, pod)
 		}
-		for _, c := range mapsAt(pod.Object, "status", "conditions") {
-			since, _ := time.Parse(time.RFC3339, fmt.Sprint(c["lastTransitionTime"]))
-			if c["type"] == "Ready" && c["status"] == "True" && now.Sub(since) >= time.Duration(seconds)*time.Second {
-				served++
-			}
+		since := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time
+		if kube.IsPodReady(pod) && now.Sub(since) >= time.Duration(seconds)*time.Second {
+			served++
 		}
 	}
 	return due, served >= len(alive)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -46,11 +47,9 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 		return retryProbe(ctx, err)
 	}
 	published := map[string]bool{}
-	if err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, "metadata.name="+rootCAName,
-		func(u *unstructured.Unstructured) {
-			bundle, _, _ := unstructured.NestedString(u.Object, "data", "ca.crt")
-			published[u.GetNamespace()] = bundleHasAll(bundle, p.Certificates)
-		}); err != nil {
+	if err := c.EachConfigMap(ctx, "metadata.name="+rootCAName, func(m *corev1.ConfigMap) {
+		published[m.Namespace] = bundleHasAll(m.Data["ca.crt"], p.Certificates)
+	}); err != nil {
 		return retryProbe(ctx, err)
 	}
 	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {

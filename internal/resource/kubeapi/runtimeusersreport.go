@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -35,18 +35,17 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	}
 	type use struct{ path, namespace, controller string }
 	users := map[use][]string{}
-	err = c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod"}, func(pod *unstructured.Unstructured) {
-		node, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName")
-		volumes, _, _ := unstructured.NestedSlice(pod.Object, "spec", "volumes")
-		for _, item := range volumes {
-			volume, _ := item.(map[string]any)
-			u := use{namespace: pod.GetNamespace()}
-			u.path, _, _ = unstructured.NestedString(volume, "hostPath", "path")
+	err = c.EachPod(ctx, "", func(pod *corev1.Pod) {
+		for _, volume := range pod.Spec.Volumes {
+			if volume.HostPath == nil {
+				continue
+			}
+			u := use{path: volume.HostPath.Path, namespace: pod.Namespace}
 			if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 				u.controller = owner.Name
 			}
-			if of := runtimeAt(u.path); of != "" && of == r.Leaves[node] {
-				users[u] = append(users[u], podID(pod))
+			if of := runtimeAt(u.path); of != "" && of == r.Leaves[pod.Spec.NodeName] {
+				users[u] = append(users[u], kube.NameOf(pod))
 			}
 		}
 	})

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -69,12 +69,13 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		if i%100 == 0 {
 			env.ReportProgress(fmt.Sprintf("replacing tokens: %d of %d", i, len(old)))
 		}
-		switch err := setData(ctx, c, secret, "token", nil); {
+		ref := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
+		switch err := setData(ctx, c, ref, secret.ResourceVersion, "token", nil); {
 		case err == nil || kube.IsNotFound(err):
 		case kube.IsTransient(err):
-			return markTransient(fmt.Errorf("replacing the token of %s: %w", kube.RefOf(secret), secretRefusal{err}))
+			return markTransient(fmt.Errorf("replacing the token of %s: %w", ref, secretRefusal{err}))
 		default:
-			refused, first = append(refused, kube.RefOf(secret).String()), cmp.Or(first, err)
+			refused, first = append(refused, ref.String()), cmp.Or(first, err)
 		}
 	}
 	if first != nil {
@@ -85,18 +86,17 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 }
 
 // oldTokenSecrets returns the Secrets whose token was signed by another key, without their data.
-func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*unstructured.Unstructured, error) {
+func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*corev1.Secret, error) {
 	if keyID == "" {
 		return nil, errors.New("no key ID is given, so every token would count as old")
 	}
-	var old []*unstructured.Unstructured
-	err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret"}, "type=kubernetes.io/service-account-token",
-		func(u *unstructured.Unstructured) {
-			if signedByOtherKey(secretValue(u, "token"), keyID) {
-				delete(u.Object, "data")
-				old = append(old, u.DeepCopy()) // copy so that the list page can be freed
-			}
-		})
+	var old []*corev1.Secret
+	err := c.EachSecret(ctx, "type="+string(corev1.SecretTypeServiceAccountToken), func(s *corev1.Secret) {
+		if signedByOtherKey(string(s.Data["token"]), keyID) {
+			s.Data = nil
+			old = append(old, s)
+		}
+	})
 	return old, err
 }
 

@@ -128,3 +128,18 @@ func signedCertificate(request *unstructured.Unstructured) (certificate []byte, 
 	}
 	return certificate, ""
 }
+
+// condition returns an object's condition of the given type. The status is empty if there is no such condition.
+func condition(u *unstructured.Unstructured, kind string) (status, reason, message string) {
+	list, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
+	for _, item := range list {
+		c, _ := item.(map[string]any)
+		if c["type"] == kind {
+			status, _ = c["status"].(string)
+			reason, _ = c["reason"].(string)
+			message, _ = c["message"].(string)
+			return status, reason, message
+		}
+	}
+	return "", "", ""
+}

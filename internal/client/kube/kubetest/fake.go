@@ -244,7 +244,15 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 			items = append(items, u.Object)
 		}
 	}
-	return map[string]any{"apiVersion": of.APIVersion, "kind": of.Kind + "List", "items": items}, nil
+	// The continue token is the index of the next item. Missing parameters count as 0.
+	from, _ := strconv.Atoi(query.Get("continue"))
+	limit, _ := strconv.Atoi(query.Get("limit"))
+	metadata := map[string]any{}
+	if items = items[min(from, len(items)):]; limit > 0 && len(items) > limit {
+		items, metadata["continue"] = items[:limit], strconv.Itoa(from+limit)
+	}
+	return map[string]any{"apiVersion": of.APIVersion, "kind": of.Kind + "List", "metadata": metadata,
+		"items": items}, nil
 }
 
 // values gives access to an object's fields by path: "spec.nodeName".
