@@ -7,6 +7,7 @@ package resource
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -139,6 +140,9 @@ type Observed struct {
 	Reason string `json:"reason,omitempty"`
 	// Values are the observed properties, under names that each kind of resource defines. They contain no secrets.
 	Values map[string]string `json:"values,omitempty"`
+	// Details holds lists and records, in a type that each kind of resource defines (see WithDetails). It contains no
+	// secrets. Remembered resources use only Values, because hosts store their observations for other releases to read.
+	Details json.RawMessage `json:"details,omitempty"`
 	// Text is the content, if users may see it and it is text of at most MaxText bytes.
 	Text string `json:"text,omitempty"`
 	// Note is information that needs no action, such as a parameter that this kernel cannot set and why that is

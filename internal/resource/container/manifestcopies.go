@@ -39,8 +39,7 @@ func (m ManifestCopies) ID() resource.ID {
 // Observe returns the file names of the copies. The state is always Present.
 func (m ManifestCopies) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	copies, err := m.copies(env)
-	return resource.Observed{State: resource.Present,
-		Values: map[string]string{"copies": strings.Join(copies, "\n")}}, err
+	return resource.Observed{State: resource.Present}.WithDetails(copies), err
 }
 
 func (m ManifestCopies) pod() string { return strings.TrimSuffix(path.Base(m.Manifest), ".yaml") }
@@ -103,7 +102,7 @@ func readStaticPod(env *resource.Env, file string) *corev1.Pod {
 func (m ManifestCopies) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	dir := path.Dir(m.Manifest)
-	for name := range strings.FieldsFuncSeq(o.Value("copies"), func(r rune) bool { return r == '\n' }) {
+	for _, name := range resource.DetailsOf[[]string](o) {
 		why := "duplicate manifest of " + m.pod() + ": the kubelet reads every file in this directory, regardless of its extension"
 		changes = append(changes,
 			resource.Change{What: name, Old: dir, New: dir + files.Aside + "TIME", Disturbs: true, Why: why})
@@ -112,13 +111,17 @@ func (m ManifestCopies) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply moves the copies out of the directory.
-func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
+func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
+	copies, err := m.copies(env) // the observation is JSON, which alters names that are not valid UTF-8
+	if err != nil {
+		return err
+	}
 	dir := path.Dir(m.Manifest)
 	to := dir + files.Aside + env.Kernel.Now().UTC().Format(files.AsideTime)
 	if err := env.Files.Mkdir(to, resource.Attributes{Mode: 0o700}); err != nil {
 		return err
 	}
-	for name := range strings.SplitSeq(o.Value("copies"), "\n") {
+	for _, name := range copies {
 		if err := env.Files.Move(path.Join(dir, name), path.Join(to, name)); err != nil {
 			return fmt.Errorf("moving %s to %s: %w", path.Join(dir, name), to, err)
 		}

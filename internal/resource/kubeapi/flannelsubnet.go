@@ -34,8 +34,16 @@ const (
 // ID is named after the node.
 func (f FlannelSubnet) ID() resource.ID { return resource.ID{Kind: "flannel-subnet", Name: f.Node} }
 
-// Observe records the subnets in flanneld's file ("subnets") and the node's state ("ranges", "announced"). It records
-// nothing if flanneld has not written the file since boot, the Node does not exist, or the API is unreachable.
+// flannelDetails is the observation of a FlannelSubnet.
+type flannelDetails struct {
+	// Subnets are the subnets in flanneld's file, and Ranges are the node's Pod CIDRs. Both are sorted.
+	Subnets   []string `json:"subnets,omitempty"`
+	Ranges    []string `json:"ranges,omitempty"`
+	Announced bool     `json:"announced,omitempty"`
+}
+
+// Observe records flannelDetails. It records nothing if flanneld has not written the file since boot, the Node does
+// not exist, or the API is unreachable.
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	text, err := resource.ReadIfExists(env, flannelFile)
@@ -46,12 +54,11 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil || live == nil {
 		return o, err
 	}
-	o.Values = map[string]string{
-		"subnets":   strings.Join(flannelSubnets(string(text)), ", "),
-		"ranges":    strings.Join(slices.Sorted(slices.Values(podRanges(live))), ", "),
-		"announced": resource.YesNo(live.Annotations[flannelAnnotation] == "true"),
-	}
-	return o, nil
+	return o.WithDetails(flannelDetails{
+		Subnets:   flannelSubnets(string(text)),
+		Ranges:    slices.Sorted(slices.Values(podRanges(live))),
+		Announced: live.Annotations[flannelAnnotation] == "true",
+	}), nil
 }
 
 // flannelSubnets returns the subnets in flanneld's file. The file gives each subnet with its first address, which
@@ -73,12 +80,13 @@ func flannelSubnets(text string) []string {
 
 // Diff reports a restart of flannel. A node without a Pod CIDR is assumed to get one soon.
 func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
-	is, wanted := o.Value("subnets"), o.Value("ranges")
-	switch {
-	case len(o.Values) == 0 || is == wanted && o.Value("announced") == "yes":
+	d := resource.DetailsOf[*flannelDetails](o)
+	if d == nil || slices.Equal(d.Subnets, d.Ranges) && d.Announced {
 		return nil
-	case is == wanted || wanted == "":
-		is, wanted = "", ""
+	}
+	var is, wanted string
+	if len(d.Ranges) > 0 && !slices.Equal(d.Subnets, d.Ranges) {
+		is, wanted = strings.Join(d.Subnets, ", "), strings.Join(d.Ranges, ", ")
 	}
 	return []resource.Change{{
 		What: "Pod CIDR that flannel announces", Old: is, New: wanted,

@@ -67,9 +67,24 @@ const (
 // ID is named after the node.
 func (n Node) ID() resource.ID { return resource.ID{Kind: "node", Name: n.Name} }
 
-// Observe records the labels ("label KEY") and taints ("taint KEY:EFFECT") that are desired or that Kubewright set
-// earlier, and the names of those set earlier ("set labels", "set taints"). For a node with LeavingAnnotation, it
-// records whether the node is still cordoned ("leaving": yes or no).
+// nodeDetails is the observation of a Node resource.
+type nodeDetails struct {
+	// Labels and Taints map names to values. They include only those that are desired or that Kubewright set earlier.
+	Labels map[string]string `json:"labels,omitempty"`
+	Taints map[string]string `json:"taints,omitempty"`
+	// SetLabels and SetTaints are the names of those that Kubewright set earlier.
+	SetLabels []string `json:"setLabels,omitempty"`
+	SetTaints []string `json:"setTaints,omitempty"`
+	Kubelet   string   `json:"kubelet,omitempty"`
+	Runtime   string   `json:"runtime,omitempty"`
+	// Replaced is the value of replacedAnnotation.
+	Replaced string `json:"replaced,omitempty"`
+	// Leaving is set if the node has LeavingAnnotation.
+	Leaving  bool `json:"leaving,omitempty"`
+	Cordoned bool `json:"cordoned,omitempty"`
+}
+
+// Observe records nodeDetails. A missing node is Absent.
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := n.API.node(ctx, env, n.Name)
 	if n.API.notCreatedYet(err) || err == nil && live == nil {
@@ -78,29 +93,24 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	annotations := live.Annotations
-	labels := live.Labels
-	for _, key := range union(n.labelNames(), splitList(annotations[labelsAnnotation])) {
-		if value, ok := labels[key]; ok {
-			o.Values["label "+key] = value
+	d := nodeDetails{
+		Labels: map[string]string{}, SetLabels: splitList(live.Annotations[labelsAnnotation]),
+		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
+		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
+		Replaced: live.Annotations[replacedAnnotation], Leaving: isLeaving(live), Cordoned: live.Spec.Unschedulable,
+	}
+	for _, key := range union(n.labelNames(), d.SetLabels) {
+		if value, ok := live.Labels[key]; ok {
+			d.Labels[key] = value
 		}
 	}
-	wanted := union(n.taintNames(), splitList(annotations[taintsAnnotation]))
+	wanted := union(n.taintNames(), d.SetTaints)
 	for _, t := range live.Spec.Taints {
 		if slices.Contains(wanted, taintName(t)) {
-			o.Values["taint "+taintName(t)] = t.Value
+			d.Taints[taintName(t)] = t.Value
 		}
 	}
-	o.Values["set labels"], o.Values["set taints"] = annotations[labelsAnnotation], annotations[taintsAnnotation]
-	o.Values["kubelet"], o.Values["runtime"] = live.Status.NodeInfo.KubeletVersion, runtimeName(live)
-	if n.Replaces != "" {
-		o.Values["replaced"] = annotations[replacedAnnotation]
-	}
-	if isLeaving(live) {
-		o.Values["leaving"] = resource.YesNo(live.Spec.Unschedulable)
-	}
-	return o, nil
+	return resource.Observed{State: resource.Present}.WithDetails(d), nil
 }
 
 // runtimeName returns the name of the container runtime that a node reports.
@@ -146,39 +156,40 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		changes = append(changes, resource.Change{What: "registered", Old: "no", New: "yes"})
 	}
-	add := func(kind, name, want string, wanted bool) {
-		is, there := o.Values[kind+" "+name]
+	d := resource.DetailsOf[nodeDetails](o)
+	add := func(kind string, live map[string]string, name, want string, wanted bool) {
+		is, there := live[name]
 		if there != wanted || is != want {
 			changes = append(changes, resource.Change{What: kind + " " + name, Old: presence(is, there),
 				New: presence(want, wanted)})
 		}
 	}
-	for _, key := range union(n.labelNames(), splitList(o.Value("set labels"))) {
+	for _, key := range union(n.labelNames(), d.SetLabels) {
 		want, ok := n.Labels[key]
-		add("label", key, want, ok)
+		add("label", d.Labels, key, want, ok)
 	}
-	for _, name := range union(n.taintNames(), splitList(o.Value("set taints"))) {
+	for _, name := range union(n.taintNames(), d.SetTaints) {
 		i := slices.IndexFunc(n.Taints, func(t NodeTaint) bool { return t.name() == name })
 		if i < 0 {
-			add("taint", name, "", false)
+			add("taint", d.Taints, name, "", false)
 		} else {
-			add("taint", name, n.Taints[i].Value, true)
+			add("taint", d.Taints, name, n.Taints[i].Value, true)
 		}
 	}
-	if is := o.Value("kubelet"); o.State != resource.Absent && n.wrongKubelet(is) {
-		changes = append(changes, resource.Change{What: "kubelet", Old: is, New: n.Kubelet})
+	if o.State != resource.Absent && n.wrongKubelet(d.Kubelet) {
+		changes = append(changes, resource.Change{What: "kubelet", Old: d.Kubelet, New: n.Kubelet})
 	}
-	if is := o.Value("runtime"); o.State != resource.Absent && n.Runtime != "" && is != n.Runtime {
-		changes = append(changes, resource.Change{What: "container runtime", Old: is, New: n.Runtime})
+	if o.State != resource.Absent && n.Runtime != "" && d.Runtime != n.Runtime {
+		changes = append(changes, resource.Change{What: "container runtime", Old: d.Runtime, New: n.Runtime})
 	}
-	if o.Value("replaced") != n.Replaces {
+	if n.Replaces != "" && d.Replaced != n.Replaces {
 		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
 	}
-	switch o.Value("leaving") {
-	case "yes":
+	switch {
+	case d.Leaving && d.Cordoned:
 		changes = append(changes,
 			resource.Change{What: "cordoned", Old: "yes", New: "no", Why: "the node stays in the cluster after its drain"})
-	case "no":
+	case d.Leaving:
 		changes = append(changes,
 			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
 	}
@@ -187,8 +198,8 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	}
 	// Record labels and taints that already match, so that they are removed once they are no longer wanted.
 	for annotation, names := range map[string][2]string{
-		labelsAnnotation: {o.Value("set labels"), strings.Join(n.labelNames(), ",")},
-		taintsAnnotation: {o.Value("set taints"), strings.Join(n.taintNames(), ",")},
+		labelsAnnotation: {strings.Join(d.SetLabels, ","), strings.Join(n.labelNames(), ",")},
+		taintsAnnotation: {strings.Join(d.SetTaints, ","), strings.Join(n.taintNames(), ",")},
 	} {
 		if names[0] != names[1] {
 			changes = append(changes, resource.Change{What: "annotation " + annotation, Old: names[0], New: names[1]})

@@ -66,8 +66,8 @@ func (k Object) object() (*unstructured.Unstructured, error) {
 	return u, nil
 }
 
-// Observe runs a dry-run apply, unless nothing can change. It records each changed field as "PATH is" and "PATH
-// becomes", and records "deleted" for an object that is being deleted.
+// Observe runs a dry-run apply, unless nothing can change. It records the changed fields as a list of fieldDiff, and
+// the value "deleted" for an object that is being deleted.
 func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	want, err := k.object()
 	if err != nil {
@@ -109,7 +109,7 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 		return resource.Observed{State: resource.Present, Values: map[string]string{"deleted": "soon"}}, true, nil
 	}
 	if alreadyApplied(live, want) {
-		return resource.Observed{State: resource.Present, Values: map[string]string{}}, true, nil
+		return resource.Observed{State: resource.Present}, true, nil
 	}
 	trial, err := c.Apply(ctx, want, true)
 	if kube.IsInvalid(err) {
@@ -121,7 +121,7 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 		return resource.Observed{}, false, k.failed("dry run of applying", err)
 	}
 	// A dry run returns the resource version that it started from.
-	return resource.Observed{State: resource.Present, Values: objectChanges(live, trial)},
+	return resource.Observed{State: resource.Present}.WithDetails(objectChanges(live, trial)),
 		live.GetResourceVersion() == trial.GetResourceVersion(), nil
 }
 
@@ -133,9 +133,9 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.Value("deleted") != "" {
 		return []resource.Change{{What: "present", Old: "being deleted", New: "present"}}
 	}
-	changes := fieldChanges(o.Values)
-	for i := range changes {
-		changes[i].Disturbs = inPodTemplate(changes[i].What, o.Values)
+	var changes []resource.Change
+	for _, f := range resource.DetailsOf[[]fieldDiff](o) {
+		changes = append(changes, f.change())
 	}
 	return changes
 }

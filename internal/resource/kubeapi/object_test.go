@@ -110,10 +110,9 @@ func TestObjectChanges(t *testing.T) {
 			if got := resourcetest.FormatChanges(k.Diff(o)); got != c.words {
 				t.Errorf("got\n%s\nwant\n%s", got, c.words)
 			}
-			for name, v := range o.Values {
-				if strings.Contains(v, "tiger") || strings.Contains(v, "dGlnZXI=") {
-					t.Errorf("%s is %s", name, v)
-				}
+			if v := fmt.Sprint(o.Values) + string(o.Details); strings.Contains(v, "tiger") ||
+				strings.Contains(v, "dGlnZXI=") {
+				t.Errorf("the observation reveals a secret: %s", v)
 			}
 			if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)

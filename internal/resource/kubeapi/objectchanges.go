@@ -25,34 +25,21 @@ const (
 	hiddenChanged = "(changed, not shown)"
 	// wholeObject is the field name under which the whole object is shown as text.
 	wholeObject = "content"
-
-	fieldIs      = " is"
-	fieldBecomes = " becomes"
 )
 
-// objectChanges returns the fields that differ between two versions of an object, as values for an Observed: "PATH is"
-// for the old value and "PATH becomes" for the new one, each only if the field exists.
-func objectChanges(live, trial *unstructured.Unstructured) map[string]string {
+// objectChanges returns the fields that differ between two versions of an object, sorted by path.
+func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
 	is, becomes := userFields(live), userFields(trial)
 	d := fieldDiffs{secrets: secrets(live.GetKind())}
 	d.compare("", is, becomes, true, true)
-	shown := 0
-	for _, f := range d.found {
-		if !f.secret {
-			shown++
-		}
+	changed := d.found
+	hidden := slices.DeleteFunc(slices.Clone(changed), func(f fieldDiff) bool { return !f.secret })
+	if len(changed)-len(hidden) > maxFields {
+		changed = append(hidden, fieldDiff{Path: wholeObject, Old: yamlOf(d.secrets.masked("", is)),
+			New: yamlOf(d.secrets.masked("", becomes)), InOld: true, InNew: true})
 	}
-	values := map[string]string{}
-	for _, f := range d.found {
-		if f.secret || shown <= maxFields {
-			f.into(values)
-		}
-	}
-	if shown > maxFields {
-		fieldDiff{path: wholeObject, is: yamlOf(d.secrets.masked("", is)),
-			becomes: yamlOf(d.secrets.masked("", becomes)), inIs: true, inBecomes: true}.into(values)
-	}
-	return values
+	slices.SortStableFunc(changed, func(a, b fieldDiff) int { return strings.Compare(a.Path, b.Path) })
+	return changed
 }
 
 // userFields returns an object without the fields that the server updates on each change, and without kubectl's copy of
@@ -73,19 +60,15 @@ func userFields(u *unstructured.Unstructured) map[string]any {
 
 // fieldDiff is a field that differs.
 type fieldDiff struct {
-	path            string
-	is, becomes     string
-	inIs, inBecomes bool // whether the field exists in each version
-	secret          bool
-}
+	Path string `json:"path"`
+	// Old and New are the formatted values, with secrets hidden.
+	Old string `json:"old,omitempty"`
+	New string `json:"new,omitempty"`
+	// InOld and InNew tell whether the field exists in each version.
+	InOld bool `json:"inOld,omitempty"`
+	InNew bool `json:"inNew,omitempty"`
 
-func (f fieldDiff) into(values map[string]string) {
-	if f.inIs {
-		values[f.path+fieldIs] = f.is
-	}
-	if f.inBecomes {
-		values[f.path+fieldBecomes] = f.becomes
-	}
+	secret bool
 }
 
 // fieldDiffs collects the differing fields of an object.
@@ -120,16 +103,16 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 // add records a value that differs as a whole.
 func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 	a, b := d.secrets.masked(path, is), d.secrets.masked(path, becomes)
-	f := fieldDiff{path: path, inIs: inIs, inBecomes: inBecomes}
+	f := fieldDiff{Path: path, InOld: inIs, InNew: inBecomes}
 	if inIs {
-		f.is = formatValue(a)
+		f.Old = formatValue(a)
 	}
 	if inBecomes {
-		f.becomes = formatValue(b)
+		f.New = formatValue(b)
 	}
 	f.secret = !reflect.DeepEqual(a, is) || !reflect.DeepEqual(b, becomes)
-	if f.secret && f.is == f.becomes {
-		f.becomes = hiddenChanged
+	if f.secret && f.Old == f.New {
+		f.New = hiddenChanged
 	}
 	d.found = append(d.found, f)
 }
@@ -276,33 +259,19 @@ func (s secrets) masked(path string, v any) any {
 	return v
 }
 
-// fieldChanges converts the values that objectChanges returned into changes.
-func fieldChanges(values map[string]string) []resource.Change {
-	paths := map[string]bool{}
-	for name := range values {
-		path, ok := strings.CutSuffix(name, fieldBecomes)
-		if !ok {
-			path = strings.TrimSuffix(name, fieldIs)
+// change describes the difference. A change to a Pod template is disruptive.
+func (f fieldDiff) change() resource.Change {
+	c := resource.Change{What: f.Path, Disturbs: f.inPodTemplate()}
+	switch {
+	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
+		c.Lines = resource.DiffLines(f.Old, f.New)
+		if f.InOld != f.InNew {
+			c.Old, c.New = presence("", f.InOld), presence("", f.InNew)
 		}
-		paths[path] = true
+	default:
+		c.Old, c.New = quoteEmpty(f.Old, f.InOld), quoteEmpty(f.New, f.InNew)
 	}
-	var changes []resource.Change
-	for _, path := range slices.Sorted(maps.Keys(paths)) {
-		is, inIs := values[path+fieldIs]
-		becomes, inBecomes := values[path+fieldBecomes]
-		c := resource.Change{What: path}
-		switch {
-		case strings.Contains(is+becomes, "\n") || len(is) > maxValue || len(becomes) > maxValue:
-			c.Lines = resource.DiffLines(is, becomes)
-			if inIs != inBecomes {
-				c.Old, c.New = presence("", inIs), presence("", inBecomes)
-			}
-		default:
-			c.Old, c.New = quoteEmpty(is, inIs), quoteEmpty(becomes, inBecomes)
-		}
-		changes = append(changes, c)
-	}
-	return changes
+	return c
 }
 
 // quoteEmpty distinguishes an empty value from a missing one.
@@ -315,9 +284,9 @@ func quoteEmpty(value string, there bool) string {
 
 // inPodTemplate reports whether a changed field belongs to the Pod template of a DaemonSet or Deployment. If the object
 // is shown as text, it compares the templates in both versions.
-func inPodTemplate(path string, values map[string]string) bool {
-	if path != wholeObject {
-		return strings.HasPrefix(path, "spec.template.")
+func (f fieldDiff) inPodTemplate() bool {
+	if f.Path != wholeObject {
+		return strings.HasPrefix(f.Path, "spec.template.")
 	}
 	template := func(text string) any {
 		var o struct {
@@ -328,5 +297,5 @@ func inPodTemplate(path string, values map[string]string) bool {
 		_ = yaml.Unmarshal([]byte(text), &o) // the text is valid YAML from yamlOf
 		return o.Spec.Template
 	}
-	return !reflect.DeepEqual(template(values[path+fieldIs]), template(values[path+fieldBecomes]))
+	return !reflect.DeepEqual(template(f.Old), template(f.New))
 }

@@ -3,7 +3,6 @@ package kubeapi
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -52,11 +51,12 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
+	var names []string
 	for _, r := range orphaned {
-		o.Values[r.String()] = "needless"
+		names = append(names, r.String())
 	}
-	return o, nil
+	slices.Sort(names)
+	return resource.Observed{State: resource.Present}.WithDetails(names), nil
 }
 
 // orphaned returns the objects to prune. It skips objects created by controllers, which inherit the labels and are
@@ -93,7 +93,7 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 // Diff lists each object to delete.
 func (k Objects) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
-	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
+	for _, name := range resource.DetailsOf[[]string](o) {
 		changes = append(changes, resource.Change{What: name, Old: "present", New: "absent",
 			Why: "no longer needed"})
 	}

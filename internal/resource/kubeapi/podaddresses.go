@@ -131,37 +131,45 @@ func sortStrays(running []*cri.PodSandbox, pods []*corev1.Pod) strayPods {
 	return found
 }
 
-// Observe records the node's Pod CIDRs ("ranges"), stray bridge addresses ("bridge"), and stray Pods that have a
-// controller ("pods"). Stray Pods without a controller only cause a warning, because the user must re-create them.
+// strayDetails is the observation of a PodAddresses.
+type strayDetails struct {
+	// Ranges are the node's Pod CIDRs. Bridge lists the other networks in which the bridge has an address.
+	Ranges []string `json:"ranges,omitempty"`
+	Bridge []string `json:"bridge,omitempty"`
+	// Pods are the stray Pods that have a controller.
+	Pods []string `json:"pods,omitempty"`
+	// Why is the reason to replace Pods that are connected by the wrong method.
+	Why string `json:"why,omitempty"`
+}
+
+// Observe records strayDetails. Stray Pods without a controller only cause a warning, because the user must re-create
+// them.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	found, err := p.findStrays(ctx, env, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	var ranges, addresses, pods []string
+	var d strayDetails
 	for _, r := range found.ranges {
-		ranges = append(ranges, r.String())
+		d.Ranges = append(d.Ranges, r.String())
 	}
 	for _, a := range found.addresses {
-		addresses = append(addresses, a.Masked().String())
+		d.Bridge = append(d.Bridge, a.Masked().String())
 	}
 	for _, pod := range found.managed {
-		pods = append(pods, kube.NameOf(pod))
+		d.Pods = append(d.Pods, kube.NameOf(pod))
 	}
-	o := resource.Observed{State: resource.Present, Values: map[string]string{
-		"ranges": strings.Join(ranges, ", "),
-		"bridge": strings.Join(addresses, ", "),
-		"pods":   strings.Join(pods, ", "),
-	}}
 	switch {
 	case len(found.leases) > 0 && p.Policy:
-		o.Values["why"] = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
+		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
 	case len(found.leases) > 0:
-		o.Values["why"] = "they were connected by Calico, which the cluster no longer uses"
+		d.Why = "they were connected by Calico, which the cluster no longer uses"
 	}
+	o := resource.Observed{State: resource.Present}.WithDetails(d)
 	if len(found.unmanaged) > 0 {
-		o.Warning = someOf(found.unmanaged) + ": " + cmp.Or(o.Value("why"),
-			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+o.Value("ranges")+" now")
+		o.Warning = someOf(found.unmanaged) + ": " + cmp.Or(d.Why,
+			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+
+				strings.Join(d.Ranges, ", ")+" now")
 		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
 	}
 	return o, nil
@@ -170,16 +178,18 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 // Diff reports the change to the bridge and the Pods that are re-created.
 func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
-	if was := o.Value("bridge"); was != "" {
+	d := resource.DetailsOf[strayDetails](o)
+	ranges := strings.Join(d.Ranges, ", ")
+	if len(d.Bridge) > 0 {
 		changes = append(changes, resource.Change{
-			What: "Pod CIDR of " + p.Bridge, Old: was, New: o.Value("ranges"),
+			What: "Pod CIDR of " + p.Bridge, Old: strings.Join(d.Bridge, ", "), New: ranges,
 			Why: "the node was registered again and got a different Pod CIDR",
 		})
 	}
-	if pods := o.Value("pods"); pods != "" {
+	if len(d.Pods) > 0 {
 		changes = append(changes, resource.Change{
-			What: "Pods", Old: pods, New: "re-created", Disturbs: true,
-			Why: cmp.Or(o.Value("why"), "their addresses are outside the node's Pod CIDR, "+o.Value("ranges")+
+			What: "Pods", Old: strings.Join(d.Pods, ", "), New: "re-created", Disturbs: true,
+			Why: cmp.Or(d.Why, "their addresses are outside the node's Pod CIDR, "+ranges+
 				", so other nodes cannot reach them"),
 		})
 	}
