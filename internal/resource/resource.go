@@ -242,11 +242,3 @@ type Explained interface {
 	// WhyNot returns the explanation, or "" if none is known.
 	WhyNot(ctx context.Context, env *Env) string
 }
-
-// YesNo formats a boolean for observed values and for display.
-func YesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
-}

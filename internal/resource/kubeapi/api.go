@@ -56,3 +56,12 @@ func markTransient(err error) error {
 	}
 	return err
 }
+
+// retryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
+// an API server or credentials may still become available.
+func retryProbe(ctx context.Context, err error) (string, error) {
+	if ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	return err.Error(), nil
+}

@@ -9,27 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
-
-// withAPI returns a fake API and a machine with credentials for it.
-func withAPI(t *testing.T) (*kubetest.API, *resource.Env, kubeapi.API) {
-	t.Helper()
-	a := kubetest.New()
-	t.Cleanup(a.Close)
-	env := hosttest.New("m", nil).Env(nil)
-	env.Kube = &kube.Pool{}
-	t.Cleanup(env.Kube.Close)
-	if err := env.Files.Write("/etc/kubernetes/admin.conf", resource.Attributes{Mode: 0o600},
-		strings.NewReader(string(a.Kubeconfig))); err != nil {
-		t.Fatal(err)
-	}
-	return a, env, kubeapi.API{Servers: []string{a.Address}}
-}
 
 func object(t *testing.T, api kubeapi.API, text string) kubeapi.Object {
 	t.Helper()
@@ -44,10 +28,7 @@ func object(t *testing.T, api kubeapi.API, text string) kubeapi.Object {
 	return k
 }
 
-const (
-	aNode      = "{apiVersion: v1, kind: Node, metadata: {name: m1}}"
-	aConfigMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {k: v}}"
-)
+const aConfigMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {k: v}}"
 
 // All resources behave the same way when no API server is reachable.
 func TestWhereNoAPIAnswers(t *testing.T) {
@@ -60,7 +41,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		}
 	}
 	t.Run("no credentials", func(t *testing.T) {
-		_, env, api := withAPI(t)
+		_, env, api := kubeapitest.Start(t)
 		if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +59,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		}
 	})
 	t.Run("unreachable", func(t *testing.T) {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Close()
 		for _, r := range resources(api) {
 			o, err := r.Observe(t.Context(), env)
@@ -101,7 +82,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		}
 	})
 	t.Run("unreachable after being ready", func(t *testing.T) {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		api.New = true
 		for _, r := range resources(api) {
 			if _, err := r.Observe(t.Context(), env); err != nil {
@@ -132,7 +113,7 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 		422: {metav1.StatusReasonInvalid, false}, 429: {metav1.StatusReasonTooManyRequests, true},
 		500: {metav1.StatusReasonInternalError, true}, 503: {metav1.StatusReasonServiceUnavailable, true},
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.SetFailure(func(r *http.Request) *kubetest.Failure {
 			if r.Method != http.MethodPatch {
 				return nil

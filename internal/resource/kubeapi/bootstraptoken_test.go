@@ -13,11 +13,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestBootstrapToken(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	b := kubeapi.BootstrapToken{API: api}
 	if o, err := b.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
 		t.Fatalf("without a client that provides the token: %v, %v", o, err)
@@ -76,7 +77,7 @@ func TestBootstrapToken(t *testing.T) {
 }
 
 func TestWhatIsNoBootstrapToken(t *testing.T) {
-	_, env, api := withAPI(t)
+	_, env, api := kubeapitest.Start(t)
 	b := kubeapi.BootstrapToken{API: api}
 	for _, token := range []string{
 		"", "abcdef", "abcdef.", ".0123456789abcdef", "abcde.0123456789abcdef", "abcdef.0123456789abcde",

@@ -7,10 +7,11 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestCapacityReport(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	report := kubeapi.CapacityReport{API: api, Staying: []string{"w3"}}
 	for i := range 200 {
 		name := fmt.Sprint("w", i)

@@ -25,7 +25,7 @@ func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.No
 
 // Observe records whether the node is "cordoned" and whether it is "leaving" (yes or no). A missing node is Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, node, err := o.API.node(ctx, env, o.Node)
+	_, node, err := readNode(ctx, env, o.API, o.Node)
 	if o.API.notCreatedYet(err) || err == nil && node == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -55,7 +55,7 @@ func (o Cordon) Diff(seen resource.Observed) []resource.Change {
 
 // Apply cordons or uncordons the node. It does nothing if the node does not exist.
 func (o Cordon) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, node, err := o.API.node(ctx, env, o.Node)
+	c, node, err := readNode(ctx, env, o.API, o.Node)
 	if err != nil || node == nil {
 		return err
 	}

@@ -8,17 +8,18 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 // The cordon states of a node: not cordoned, cordoned by a user, or cordoned by a drain.
 var (
-	free     = aNode
-	cordoned = strings.Replace(aNode, "}}", "}, spec: {unschedulable: true}}", 1)
+	free     = kubeapitest.Node
+	cordoned = strings.Replace(kubeapitest.Node, "}}", "}, spec: {unschedulable: true}}", 1)
 	toLeave  = strings.Replace(cordoned, "name: m1",
 		"name: m1, annotations: {theirs: x, kubewright.dev/leaving: cordoned}", 1)
 	// drained, then uncordoned by a user
-	left = strings.Replace(aNode, "name: m1",
+	left = strings.Replace(kubeapitest.Node, "name: m1",
 		"name: m1, annotations: {theirs: x, kubewright.dev/leaving: cordoned}", 1)
 )
 
@@ -38,7 +39,7 @@ func TestCordon(t *testing.T) {
 		{"no node", "", true, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			if c.node != "" {
 				a.Put(c.node)
 			}
@@ -67,7 +68,7 @@ func TestNodeThatStays(t *testing.T) {
 		{"drained, then uncordoned", left, "annotation kubewright.dev/leaving: present → absent", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			a.Put(c.node)
 			n := kubeapi.Node{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
@@ -93,7 +94,7 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 	of := func(node, version string) string {
 		return strings.TrimSuffix(node, "}") + ", status: {nodeInfo: {kubeletVersion: " + version + "}}}"
 	}
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(of(toLeave, "v1.36.8"))
 	n := kubeapi.Node{API: api, Name: "m1", Kubelet: "v1.37"}
 	o, err := n.Observe(t.Context(), env)
@@ -118,8 +119,8 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 
 // The plan is made before the drain, and a step without changes is skipped, so the node would stay cordoned.
 func TestNodeComesBackAfterEachRestart(t *testing.T) {
-	a, env, api := withAPI(t)
-	a.Put(aNode)
+	a, env, api := kubeapitest.Start(t)
+	a.Put(kubeapitest.Node)
 	for _, started := range []string{"10:00", "11:00"} {
 		n := kubeapi.Node{API: api, Name: "m1", Replaces: started}
 		if o, err := n.Observe(t.Context(), env); err != nil || len(n.Diff(o)) != 1 {

@@ -29,7 +29,7 @@ func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-p
 func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	c, err := p.API.asKubelet(limited, env, p.Node)
+	c, err := asKubelet(limited, env, p.API, p.Node)
 	if err != nil {
 		return retryProbe(ctx, err)
 	}

@@ -64,7 +64,7 @@ const (
 //
 // A missing or dead node is Absent.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	c, node, err := d.API.node(ctx, env, d.Node)
+	c, node, err := readNode(ctx, env, d.API, d.Node)
 	if d.API.notCreatedYet(err) || err == nil && node == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -136,7 +136,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 	if len(move) > 0 {
-		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), someOf(move)),
+		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), resource.SomeOf(move)),
 			New: "moved to other nodes", Disturbs: true}
 		if why := o.Value("silent"); why != "" {
 			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
@@ -148,8 +148,8 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			Disturbs: true})
 	}
 	if len(emptyDir) > 0 {
-		changes = append(changes, resource.Change{What: "data in emptyDir volumes", Old: "used by " + someOf(emptyDir),
-			New: "lost", Disturbs: true})
+		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
+			Old: "used by " + resource.SomeOf(emptyDir), New: "lost", Disturbs: true})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if b, ok := strings.CutPrefix(name, "budget "); ok {
@@ -166,7 +166,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 
 // Apply cordons the node, evicts the Pods, and waits until they are gone.
 func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, node, err := d.API.node(ctx, env, d.Node)
+	c, node, err := readNode(ctx, env, d.API, d.Node)
 	if err != nil || node == nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error {
 	limit := min(d.timeout(), registerTime)
 	why, err := resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
-		_, node, err := d.API.node(ctx, env, d.Node)
+		_, node, err := readNode(ctx, env, d.API, d.Node)
 		if err != nil || node == nil || hasTaint(node, corev1.TaintNodeUnschedulable) {
 			return "", err
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -116,7 +117,7 @@ func TestDrainInWords(t *testing.T) {
 				"confirmed because the kubelet is unresponsive: NodeStatusUnknown: it stopped)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			for _, o := range append(c.objects, c.node) {
 				if o != "" {
 					a.Put(o)
@@ -137,7 +138,7 @@ func TestDrainInWords(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(readyNode)
 	stays := []string{"d", "mirror", "done", "elsewhere"}
 	a.Put(testPod("d", "DaemonSet", "", ""))
@@ -189,7 +190,7 @@ func TestDrain(t *testing.T) {
 
 // An existing cordon belongs to the user and must be kept.
 func TestDrainOfACordonedNode(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(strings.Replace(readyNode, "status:", "spec: {unschedulable: true}, status:", 1))
 	a.Put(testPod("a", "ReplicaSet", "", ""))
 	d := kubeapi.Drain{API: api, Node: "m1"}
@@ -249,7 +250,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			for _, o := range append(c.objects, c.node) {
 				a.Put(o)
 			}
@@ -268,7 +269,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 	}
 	t.Run("a Pod that returns to the node", func(t *testing.T) {
 		t.Parallel()
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(readyNode)
 		a.Put(testPod("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30"))
 		env.Progress = func(string) {
@@ -288,7 +289,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 	})
 	t.Run("Pods cannot be listed", func(t *testing.T) {
 		t.Parallel()
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(readyNode)
 		a.SetFailure(func(r *http.Request) *kubetest.Failure {
 			if !strings.HasSuffix(r.URL.Path, "/pods") {
@@ -307,7 +308,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 
 // A drain waits out a brief API outage.
 func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(readyNode)
 	a.Put(testPod("a", "ReplicaSet", "", ""))
 	var said []string
@@ -333,7 +334,7 @@ func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 
 // An interrupted drain stops waiting for budgets.
 func TestDrainThatIsInterrupted(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(readyNode)
 	a.Put(testPod("web-1", "ReplicaSet", ", labels: {app: web}", ""))
 	a.Put(webBudget)
@@ -349,7 +350,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 
 // Without a leading controller manager, evicted Pods are not replaced and remain endpoints of their Services.
 func TestDrainWaitsForAControllerManager(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(readyNode)
 	a.Put(testPod("a", "ReplicaSet", "", ""))
 	d := kubeapi.Drain{API: api, Node: "m1", Returns: true, Timeout: 50 * time.Millisecond}
@@ -368,8 +369,8 @@ func TestDrainWaitsForAControllerManager(t *testing.T) {
 }
 
 func TestCriticalPodsThatComeBackStay(t *testing.T) {
-	a, env, api := withAPI(t)
-	a.Put(aNode)
+	a, env, api := kubeapitest.Start(t)
+	a.Put(kubeapitest.Node)
 	const tolerates = "tolerations: [{operator: Exists, effect: NoSchedule}]"
 	for name, spec := range map[string]string{"approver": "priorityClassName: system-cluster-critical, " + tolerates,
 		"dns": "priorityClassName: system-cluster-critical", "web": tolerates} {

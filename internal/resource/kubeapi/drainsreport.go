@@ -81,10 +81,12 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	}
 	found := []string{}
 	if len(alone) > 0 {
-		found = append(found, "Pods without a controller are lost when their nodes are drained: "+someOf(alone))
+		found = append(found,
+			"Pods without a controller are lost when their nodes are drained: "+resource.SomeOf(alone))
 	}
 	if len(emptyDir) > 0 {
-		found = append(found, "data in emptyDir volumes is lost when nodes are drained; affected Pods: "+someOf(emptyDir))
+		found = append(found,
+			"data in emptyDir volumes is lost when nodes are drained; affected Pods: "+resource.SomeOf(emptyDir))
 	}
 	return found, nil
 }

@@ -50,7 +50,7 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil || text == nil {
 		return o, err
 	}
-	live, _, err := f.API.ownNode(ctx, env, f.Node, kube.Cached)
+	live, _, err := ownNode(ctx, env, f.API, f.Node, kube.Cached)
 	if err != nil || live == nil {
 		return o, err
 	}

@@ -14,10 +14,11 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestJoinToken(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	made, err := kubeapi.JoinToken{API: api, TTL: 2 * time.Hour}.Make(t.Context(), env)
 	if err != nil || !regexp.MustCompile(`^[a-z0-9]{6}\.[a-z0-9]{16}$`).MatchString(made.Token) {
 		t.Fatalf("%q, %v", made.Token, err)

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // isTerminated reports whether a Pod has succeeded or failed and will not run again.
@@ -79,21 +80,6 @@ func explainTerminating(pod *corev1.Pod, unreachable string, now time.Time) (why
 
 // describeFinalizers names the finalizers that block the deletion of an object.
 func describeFinalizers(o metav1.Object) string {
-	return plural(len(o.GetFinalizers()), "the finalizer ", "the finalizers ") + strings.Join(o.GetFinalizers(), ", ")
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}
-
-// someOf joins the first few names and adds the number of omitted names.
-func someOf(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	names := o.GetFinalizers()
+	return resource.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")
 }

@@ -86,7 +86,7 @@ type nodeDetails struct {
 
 // Observe records nodeDetails. A missing node is Absent.
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, live, err := n.API.node(ctx, env, n.Name)
+	_, live, err := readNode(ctx, env, n.API, n.Name)
 	if n.API.notCreatedYet(err) || err == nil && live == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -122,6 +122,11 @@ func runtimeName(node *corev1.Node) string {
 // wrongKubelet reports whether a kubelet's minor version differs from the required one.
 func (n Node) wrongKubelet(kubelet string) bool {
 	return n.Kubelet != "" && semver.MajorMinor(kubelet) != n.Kubelet
+}
+
+// union returns the sorted strings that are in a or b.
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // splitList splits a comma-separated list. An empty string has no items.
@@ -160,8 +165,8 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	add := func(kind string, live map[string]string, name, want string, wanted bool) {
 		is, there := live[name]
 		if there != wanted || is != want {
-			changes = append(changes, resource.Change{What: kind + " " + name, Old: presence(is, there),
-				New: presence(want, wanted)})
+			changes = append(changes, resource.Change{What: kind + " " + name, Old: resource.Presence(is, there),
+				New: resource.Presence(want, wanted)})
 		}
 	}
 	for _, key := range union(n.labelNames(), d.SetLabels) {
@@ -209,17 +214,6 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// presence formats the value of a label or taint, which may be absent or empty.
-func presence(value string, there bool) string {
-	switch {
-	case !there:
-		return "absent"
-	case value == "":
-		return "present"
-	}
-	return value
-}
-
 // Apply waits until the node is registered and sets its labels and taints. It uncordons a node that Drain cordoned.
 func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, live, err := n.waitRegistered(ctx, env)
@@ -263,7 +257,7 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 	c *kube.Client, live *corev1.Node, err error,
 ) {
 	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
-		c, live, err = n.API.node(ctx, env, n.Name)
+		c, live, err = readNode(ctx, env, n.API, n.Name)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {
 		case passes:

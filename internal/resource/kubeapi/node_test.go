@@ -12,13 +12,14 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 var m1 = kube.Ref{APIVersion: "v1", Kind: "Node", Name: "m1"}
 
 func TestNode(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	control := kubeapi.NodeTaint{Key: "node-role.kubernetes.io/control-plane", Effect: "NoSchedule"}
 	n := kubeapi.Node{API: api, Name: "m1", Labels: map[string]string{"node-role.kubernetes.io/control-plane": "",
 		"zone": "a"}, Taints: []kubeapi.NodeTaint{control}}
@@ -104,7 +105,7 @@ func TestNode(t *testing.T) {
 // Labels and taints that the kubelet already set are recorded, so that they are removed with their cluster file
 // entries.
 func TestNodeThatIsAsItShallBe(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(
 		"{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {a: b}}, spec: {taints: [{key: c, effect: " +
 			"NoSchedule}]}}")
@@ -122,11 +123,11 @@ func TestNodeThatIsAsItShallBe(t *testing.T) {
 }
 
 func TestNodeIsWaitedFor(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	var said []string
 	env.Progress = func(m string) {
 		said = append(said, m)
-		a.Put(aNode)
+		a.Put(kubeapitest.Node)
 	}
 	if err := (kubeapi.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"}}).Apply(t.Context(), env,
 		resource.Observed{}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -59,7 +60,7 @@ func TestNodeAbsent(t *testing.T) {
 			strings.Replace(attachment, "m1", "m2", 1)}, "", "", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			for _, o := range c.objects {
 				a.Put(o)
 			}
@@ -83,7 +84,7 @@ func TestNodeAbsent(t *testing.T) {
 
 // A Pod with the same name that now runs on another node must not be deleted.
 func TestNodeAbsentSparesOthers(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(testPod("web-0", "StatefulSet", "", ""))
 	env.Progress = func(string) {
 		a.Put(strings.NewReplacer("m1", "m2", "uid: web-0", "uid: other").Replace(testPod("web-0", "StatefulSet", "",
@@ -118,7 +119,7 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 		{"the node is unreachable", unreachableNode, testPod("web-0", "StatefulSet", "", ""), true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			a.Put(c.node)
 			a.Put(c.pod)
 			a.Put(lease)
@@ -144,7 +145,7 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 
 // The progress message names the finalizer that blocks the deletion.
 func TestNodeThatIsHeld(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(strings.Replace(unreachableNode, "name: m1", "name: m1, finalizers: [a.b/c]", 1))
 	var said []string
 	env.Progress = func(m string) {

@@ -42,15 +42,6 @@ func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error)
 	return fmt.Sprintf("node %s is not ready: %s", p.Name, why), nil
 }
 
-// retryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
-// an API server or credentials may still become available.
-func retryProbe(ctx context.Context, err error) (string, error) {
-	if ctx.Err() != nil {
-		return "", ctx.Err()
-	}
-	return err.Error(), nil
-}
-
 // nodeReady reports whether a node is Ready, and if not, why.
 func nodeReady(node *corev1.Node) (ready bool, why string) {
 	c := kube.NodeCondition(node, corev1.NodeReady)

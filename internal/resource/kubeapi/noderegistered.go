@@ -29,7 +29,7 @@ func (n NodeRegistered) ID() resource.ID { return resource.ID{Kind: "node-regist
 // Observe queries the API. The value "registered" is "no" only if an API server confirms that the node is missing. The
 // state is always Present, because plans show no reason for the creation of an absent resource.
 func (n NodeRegistered) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	live, asked, err := n.API.ownNode(ctx, env, n.Node, kube.Cached)
+	live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -68,7 +68,7 @@ func (n NodeRegistered) Apply(ctx context.Context, env *resource.Env, _ resource
 
 func (n NodeRegistered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
 	return resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
-		live, asked, err := n.API.ownNode(ctx, env, n.Node, kube.Cached)
+		live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
 		switch {
 		case err != nil || live != nil:
 			return "", err

@@ -6,10 +6,11 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestNodesReport(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(
 		`{apiVersion: v1, kind: Node, metadata: {name: w1, labels: {node-role.kubernetes.io/worker: ""}}, spec: {unschedulable: true}, status: {
 		conditions: [{type: Ready, status: Unknown, reason: NodeStatusUnknown, message: silent}, {type: DiskPressure, status: "True"}]}}`)

@@ -14,11 +14,12 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
 func TestKubeObject(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	k := object(t, api, aConfigMap)
 	if id := k.ID().String(); id != "object ConfigMap a/b" {
 		t.Errorf("ID = %s", id)
@@ -100,7 +101,7 @@ func TestObjectChanges(t *testing.T) {
 			"data.x: (not shown) → z"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			a.Put(c.live)
 			k := object(t, api, c.want)
 			o, err := k.Observe(t.Context(), env)
@@ -124,7 +125,7 @@ func TestObjectChanges(t *testing.T) {
 
 // An object with many changed fields is shown as a text diff.
 func TestManyFieldsChange(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	var live, want strings.Builder
 	for _, letter := range "abcdefghijklmopqrstuvwxz" {
 		live.WriteString(string(letter) + ": one, ")
@@ -171,7 +172,7 @@ func TestPodsAreReplaced(t *testing.T) {
 		{"many fields", workload(one.String(), "", "i:1"), workload(two.String(), "", "i:1"), false},
 		{"many fields and the template", workload(one.String(), "", "i:1"), workload(two.String(), "", "i:2"), true},
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		if c.live != "" {
 			a.Put(c.live)
 		}
@@ -189,7 +190,7 @@ func TestPodsAreReplaced(t *testing.T) {
 }
 
 func TestWhatCannotBeChanged(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(aConfigMap)
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method != http.MethodPatch {
@@ -206,7 +207,7 @@ func TestWhatCannotBeChanged(t *testing.T) {
 }
 
 func TestObjectThatIsBeingDeleted(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(strings.Replace(aConfigMap, "name: b", `name: b, deletionTimestamp: "2026-01-01T00:00:00Z"`, 1))
 	k := object(t, api, aConfigMap)
 	o, err := k.Observe(t.Context(), env)
@@ -221,7 +222,7 @@ func TestObjectThatIsBeingDeleted(t *testing.T) {
 }
 
 func TestKubeObjects(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	const labels = "labels: {kubewright.dev/component: dns, app.kubernetes.io/managed-by: kubewright}"
 	for _, o := range []string{
 		"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: keep, " + labels + "}}",

@@ -2,13 +2,13 @@ package kubeapi
 
 import (
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -85,7 +85,7 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 	isMap, ok1 := is.(map[string]any)
 	becomesMap, ok2 := becomes.(map[string]any)
 	if (ok1 || !inIs) && (ok2 || !inBecomes) && len(isMap)+len(becomesMap) > 0 {
-		for _, key := range union(slices.Collect(maps.Keys(isMap)), slices.Collect(maps.Keys(becomesMap))) {
+		for _, key := range keysOfBoth(isMap, becomesMap) {
 			a, inA := isMap[key]
 			b, inB := becomesMap[key]
 			d.compare(childPath(path, key), a, b, inA, inB)
@@ -119,11 +119,10 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 
 // compareLists compares two lists item by item, and reports whether their items could be matched by name or by index.
 func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
-	isNames, isItems := namedItems(is)
-	becomesNames, becomesItems := namedItems(becomes)
+	isItems, becomesItems := namedItems(is), namedItems(becomes)
 	if isItems != nil && becomesItems != nil {
 		before := len(d.found)
-		for _, name := range union(isNames, becomesNames) {
+		for _, name := range keysOfBoth(isItems, becomesItems) {
 			a, inA := isItems[name]
 			b, inB := becomesItems[name]
 			if inA && inB {
@@ -144,28 +143,25 @@ func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
 }
 
 // namedItems indexes the items of a list by name. It returns nil unless every item has a unique name.
-func namedItems(list []any) (names []string, items map[string]any) {
-	items = map[string]any{}
+func namedItems(list []any) map[string]any {
+	items := map[string]any{}
 	for _, item := range list {
 		m, _ := item.(map[string]any)
 		name, _ := m["name"].(string)
 		if _, twice := items[name]; name == "" || twice {
-			return nil, nil
+			return nil
 		}
 		items[name] = item
-		names = append(names, name)
 	}
-	return names, items
+	return items
 }
 
 func onlyMaps(list []any) bool {
 	return !slices.ContainsFunc(list, func(item any) bool { _, ok := item.(map[string]any); return !ok })
 }
 
-// union returns the sorted strings that are in a or b.
-func union(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-}
+// keysOfBoth returns the sorted keys that are in a or b.
+func keysOfBoth(a, b map[string]any) []string { return sets.List(sets.KeySet(a).Union(sets.KeySet(b))) }
 
 // childPath appends a key to a field path. Keys that contain dots are written in brackets.
 func childPath(path, key string) string {
@@ -266,7 +262,7 @@ func (f fieldDiff) change() resource.Change {
 	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
 		c.Lines = resource.DiffLines(f.Old, f.New)
 		if f.InOld != f.InNew {
-			c.Old, c.New = presence("", f.InOld), presence("", f.InNew)
+			c.Old, c.New = resource.Presence("", f.InOld), resource.Presence("", f.InNew)
 		}
 	default:
 		c.Old, c.New = quoteEmpty(f.Old, f.InOld), quoteEmpty(f.New, f.InNew)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -285,7 +286,7 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 			tried: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			with := func(text string, changes change) string {
 				for i := 0; i < len(changes); i += 2 {
 					if strings.Count(text, changes[i]) != 1 {
@@ -328,7 +329,7 @@ func TestSecretIsTriedIfItMayChange(t *testing.T) {
 		strings.Replace(want, "data: {k: dGlnZXI=}", "stringData: {k: tiger}", 1):                     true,
 		strings.Replace(want, "data: {k: dGlnZXI=}", "data: {k: dGlnZXI=}, stringData: {k: lion}", 1): true,
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(live)
 		if _, err := object(t, api, text).Observe(t.Context(), env); err != nil || hasDryRun(a.Requests()) != is {
 			t.Errorf("%s: dry run sent: %v; %v", text, !is, err)
@@ -338,7 +339,7 @@ func TestSecretIsTriedIfItMayChange(t *testing.T) {
 
 // After an apply, observing an object needs no dry run until the desired object changes.
 func TestObjectThatIsApplied(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	ref := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "b"}
 	for _, c := range []struct{ want, words string }{
 		{"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b, labels: {x: z}}, data: {k: v, l: w}}",

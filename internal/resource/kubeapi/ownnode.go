@@ -12,7 +12,7 @@ import (
 )
 
 // asKubelet connects to an API server with the credentials of the host's kubelet, which may read its own Node.
-func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*kube.Client, error) {
+func asKubelet(ctx context.Context, env *resource.Env, a API, node string) (*kube.Client, error) {
 	text, err := credential.KubeletAccess(env, node)
 	if err != nil {
 		return nil, err
@@ -21,8 +21,10 @@ func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*ku
 	return c, markTransient(err)
 }
 
-// node reads a Node. It returns nil if the Node does not exist.
-func (a API) node(ctx context.Context, env *resource.Env, name string) (*kube.Client, *corev1.Node, error) {
+// readNode reads a Node. It returns nil if the Node does not exist.
+func readNode(ctx context.Context, env *resource.Env, a API, name string) (
+	*kube.Client, *corev1.Node, error,
+) {
 	c, err := a.open(ctx, env)
 	if err != nil {
 		return nil, nil, err
@@ -42,10 +44,10 @@ func (a API) node(ctx context.Context, env *resource.Env, name string) (*kube.Cl
 //
 // Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
 // query at once. Callers that remove something based on the result must read uncached.
-func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read kube.Freshness) (
+func ownNode(ctx context.Context, env *resource.Env, a API, node string, read kube.Freshness) (
 	live *corev1.Node, asked bool, err error,
 ) {
-	c, err := a.asKubelet(ctx, env, node)
+	c, err := asKubelet(ctx, env, a, node)
 	if err == nil {
 		live, err = c.Node(ctx, node, read)
 	}

@@ -61,7 +61,7 @@ type strayPods struct {
 // findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
 // exist, or the API is unreachable.
 func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read kube.Freshness) (strays, error) {
-	live, _, err := p.API.ownNode(ctx, env, p.Node, read)
+	live, _, err := ownNode(ctx, env, p.API, p.Node, read)
 	if err != nil || live == nil {
 		return strays{}, err
 	}
@@ -97,7 +97,7 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil || len(running) == 0 {
 		return strayPods{}, err // the usual case, which needs no API request
 	}
-	c, err := p.API.asKubelet(ctx, env, p.Node)
+	c, err := asKubelet(ctx, env, p.API, p.Node)
 	if err != nil {
 		return strayPods{}, err
 	}
@@ -167,7 +167,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	}
 	o := resource.Observed{State: resource.Present}.WithDetails(d)
 	if len(found.unmanaged) > 0 {
-		o.Warning = someOf(found.unmanaged) + ": " + cmp.Or(d.Why,
+		o.Warning = resource.SomeOf(found.unmanaged) + ": " + cmp.Or(d.Why,
 			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+
 				strings.Join(d.Ranges, ", ")+" now")
 		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
@@ -247,7 +247,7 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 	if err != nil || len(found.managed) == 0 {
 		return "", nil, err
 	}
-	c, err := p.API.asKubelet(ctx, env, p.Node)
+	c, err := asKubelet(ctx, env, p.API, p.Node)
 	if err != nil {
 		return "", nil, err
 	}
@@ -264,7 +264,7 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 			remedies = append(remedies, remedy)
 		}
 	}
-	return someOf(whys), remedies, nil
+	return resource.SomeOf(whys), remedies, nil
 }
 
 // evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a

@@ -72,7 +72,7 @@ func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.
 
 // ranges returns the node's Pod CIDRs in the file's format, or "" if it has none yet.
 func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, error) {
-	c, err := f.API.asKubelet(ctx, env, f.Node)
+	c, err := asKubelet(ctx, env, f.API, f.Node)
 	if err != nil {
 		return "", err
 	}

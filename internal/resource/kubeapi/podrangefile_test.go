@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -30,7 +31,7 @@ func rangesFile(api kubeapi.API) kubeapi.PodRangeFile {
 }
 
 func TestPodRangeFile(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	f := rangesFile(api)
 	says := func(want string) resource.Observed {
 		t.Helper()
@@ -79,7 +80,7 @@ func TestPodRangeFile(t *testing.T) {
 
 // While the API is unreachable, a file that matches the template is up to date. The state of any other file is unknown.
 func TestPodRangeFileWithoutAPI(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	asKubelet(t, env, a.Kubeconfig)
 	a.Put(withRange)
 	f := rangesFile(api)
@@ -103,7 +104,7 @@ func TestPodRangeFileWithoutAPI(t *testing.T) {
 
 // A kubelet's kubeconfig refers to the file with its certificate and key.
 func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(withRange)
 	certificate, key := resourcetest.Pair(resourcetest.Ours(), pki.Request{CommonName: "system:node:m1",
 		Algorithm: pki.ECDSAP256, Validity: resourcetest.Year, Client: true}, 0)
@@ -127,7 +128,7 @@ func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
 }
 
 func TestPodRangeThatNeverComes(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Close()
 	synctest.Test(t, func(t *testing.T) {
 		err := rangesFile(api).Apply(t.Context(), env, resource.Observed{})

@@ -6,10 +6,11 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestPodTargetsReport(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	pod := func(name, app, node, ip, port, more string) {
 		a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: kube-system, name: ` + name + `, labels: {k8s-app: ` +
 			app + `}}, spec: {nodeName: ` + node +

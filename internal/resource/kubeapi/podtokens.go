@@ -63,7 +63,7 @@ func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 		if len(old) == 0 {
 			return "", err
 		}
-		return "the kubelet has not replaced the tokens of " + someOf(old), err
+		return "the kubelet has not replaced the tokens of " + resource.SomeOf(old), err
 	})
 	return err
 }

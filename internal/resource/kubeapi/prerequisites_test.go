@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestRolloutAfterPrerequisites(t *testing.T) {
@@ -30,7 +31,7 @@ func TestRolloutAfterPrerequisites(t *testing.T) {
 		"one is initialized":   {cloud, []string{tainted, ready}, "", true},
 		"no nodes":             {cloud, nil, "", true},
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(`{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: a, name: b},
 			spec: {selector: {matchLabels: {app: b}}}}`)
 		a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p, labels: {app: b}},

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestRequestsReport(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	const kind = "apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest"
 	a.Put(`{` + kind +
 		`, metadata: {name: csr-2, creationTimestamp: "2026-11-27T11:00:00Z"}, spec: {signerName: kubernetes.io/kubelet-serving, username: "system:node:w1"}}`)

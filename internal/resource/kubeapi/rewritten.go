@@ -196,7 +196,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
 			"left in an etcd that no longer serves them expire by themselves"}
 	}
-	err := fmt.Errorf("not rewritten: %s. %s", someOf(names), strings.Join(reasons, ". "))
+	err := fmt.Errorf("not rewritten: %s. %s", resource.SomeOf(names), strings.Join(reasons, ". "))
 	if mayPass {
 		return resource.TransientError{Err: err}
 	}

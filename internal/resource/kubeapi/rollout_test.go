@@ -2,55 +2,13 @@ package kubeapi_test
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
-
-func TestNodeReady(t *testing.T) {
-	a, env, api := withAPI(t)
-	p := kubeapi.NodeReady{API: api, Name: "m1"}
-	for _, c := range []struct{ node, why string }{
-		{"", "the kubelet of m1 has not registered its node"},
-		{aNode, "node m1 is not ready: its kubelet has not reported a status yet"},
-		{
-			"{apiVersion: v1, kind: Node, metadata: {name: m1}, status: {conditions: [{type: X, status: \"True\"}, " +
-				"{type: Ready, status: \"False\", reason: KubeletNotReady, message: no network}]}}",
-			"node m1 is not ready: KubeletNotReady: no network"},
-		{
-			"{apiVersion: v1, kind: Node, metadata: {name: m1}, status: {conditions: [{type: Ready, status: \"True\", " +
-				"reason: KubeletReady}]}}", ""},
-	} {
-		if c.node != "" {
-			a.Put(c.node)
-		}
-		if why, err := p.Check(t.Context(), env); err != nil || why != c.why {
-			t.Errorf("%s: %q, %v", c.node, why, err)
-		}
-	}
-	a.SetFailure(func(*http.Request) *kubetest.Failure {
-		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
-	})
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no leader") {
-		t.Errorf("got %q, %v", why, err)
-	}
-	a.Close()
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no API server is ready") {
-		t.Errorf("got %q, %v", why, err)
-	}
-	if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
-		t.Fatal(err)
-	}
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "admin.conf") {
-		t.Errorf("without credentials: got %q, %v", why, err)
-	}
-}
 
 // TestCrashedPod covers a crash-looping DaemonSet Pod, which is ready whenever it runs, and whose log explains the
 // crash.
@@ -69,7 +27,7 @@ func TestCrashedPod(t *testing.T) {
 		{"stopped by a reboot", all + ", numberAvailable: 2", crashed(time.Second, "Unknown"), ""},
 		{"all Pods are available", all + ", numberAvailable: 3", crashed(time.Second, "Error"), ""},
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(
 			"{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b, generation: 1}, spec: " +
 				"{selector: {matchLabels: {app: b}}}, status: {" + c.status + "}}")
@@ -100,7 +58,7 @@ func TestRollout(t *testing.T) {
 			"{nodeName: m1}, status: "
 		other = "{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p0, labels: {app: c}}, status: " +
 			"{phase: Failed, reason: Theirs}}"
-		unreachable = aNode
+		unreachable = kubeapitest.Node
 		lost        = `{apiVersion: v1, kind: Node, metadata: {name: m2}, status: {conditions: [{type: Ready, status: Unknown, reason: NodeStatusUnknown}]}}`
 		there       = "{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p1, labels: {app: b}}, spec: " +
 			"{nodeName: m1}}"
@@ -185,7 +143,7 @@ func TestRollout(t *testing.T) {
 					"{updatedReplicas: 1}}"}, "StatefulSet a/b: 0 of 1 Pods are available"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, env, api := withAPI(t)
+			a, env, api := kubeapitest.Start(t)
 			for _, o := range c.objects {
 				a.Put(o)
 			}
@@ -195,7 +153,7 @@ func TestRollout(t *testing.T) {
 			}
 		})
 	}
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	a.Put(deployment + "{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}")
 	if _, err := (kubeapi.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b"}).Check(t.Context(),
 		env); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func TestRolloutNotStalled(t *testing.T) {
@@ -18,7 +19,7 @@ func TestRolloutNotStalled(t *testing.T) {
 		{"the controller is not stalled", "True", "True", false},
 		{"the new Pod does not work", "Unknown", "False", false},
 	} {
-		a, env, api := withAPI(t)
+		a, env, api := kubeapitest.Start(t)
 		a.Put(`{apiVersion: apps/v1, kind: DaemonSet, spec: {selector: {matchLabels: {app: x}}},
  metadata: {namespace: x, name: x, annotations: {deprecated.daemonset.template.generation: "2"}}}`)
 		for i, on := range [][3]string{{"True", c.newPod, "2"}, {"True", "True", "1"}, {c.lastNode, "True", "1"}} {

@@ -56,5 +56,5 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 		return "", nil
 	}
 	return fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
-		plural(len(lacking), "namespace", "namespaces"), someOf(lacking)), nil
+		resource.Plural(len(lacking), "namespace", "namespaces"), resource.SomeOf(lacking)), nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -57,7 +58,7 @@ func checkReport(t *testing.T, env *resource.Env, r resource.Report, want any) {
 }
 
 func TestAggregationCAs(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	old, retired := aCA("old")
 	current, _ := aCA("new")
 	foreign, _ := aCA("foreign")
@@ -82,7 +83,7 @@ func TestAggregationCAs(t *testing.T) {
 }
 
 func TestRootCAPublished(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	old, _ := aCA("old")
 	current, _ := aCA("new")
 	a.Put("{apiVersion: v1, kind: Namespace, metadata: {name: a}}")
@@ -99,7 +100,7 @@ func TestRootCAPublished(t *testing.T) {
 }
 
 func TestTokenSecrets(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	const kind = "kubernetes.io/service-account-token"
 	for _, s := range [][2]string{{"old", kind}, {"fixed", kind}, {"new", kind}, {"opaque", "Opaque"}} {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: %s}, type: %s, "+
@@ -142,10 +143,10 @@ func TestPodTokens(t *testing.T) {
 }
 
 func TestHoldersReport(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	old, oldDigest := aCA("old")
 	current, digest := aCA("new")
-	a.Put(aNode)
+	a.Put(kubeapitest.Node)
 	const pod = `{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p%d, annotations: {note: x}},
  spec: {volumes: [{projected: {sources: [{serviceAccountToken: {path: t}}]}}]},
  status: {phase: Running, containerStatuses: [{state: {running: {startedAt: "2025-01-01T00:00:00Z"}}}]}}`

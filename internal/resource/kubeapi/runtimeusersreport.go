@@ -55,7 +55,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	found := []string{}
 	for u, pods := range users {
 		found = append(found, fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",
-			u.path, runtimeAt(u.path), someOf(pods)))
+			u.path, runtimeAt(u.path), resource.SomeOf(pods)))
 	}
 	slices.Sort(found)
 	return found, nil

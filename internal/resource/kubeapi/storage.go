@@ -51,7 +51,7 @@ func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
 		return nil, err
 	} else if read == 0 {
 		return nil, fmt.Errorf("etcd at %s has no key %s; check --etcd-servers and --etcd-prefix of the API servers",
-			someOf(s.want.Etcd), landmark)
+			resource.SomeOf(s.want.Etcd), landmark)
 	}
 	found, _, err := s.scan(ctx, s.want.Etcd, s.prefix, most)
 	if err != nil || len(found) == most || len(s.want.EventsEtcd) == 0 {

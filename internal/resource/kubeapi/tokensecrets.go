@@ -80,7 +80,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	if first != nil {
 		return fmt.Errorf("replacing the token of %s: %w; if a Secret is immutable or must not be updated, delete it "+
-			"and create it again without a token", someOf(refused), secretRefusal{first})
+			"and create it again without a token", resource.SomeOf(refused), secretRefusal{first})
 	}
 	return nil
 }

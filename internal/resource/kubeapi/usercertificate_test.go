@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 // respondWithStatus simulates a controller that sets the given status on each approved request.
@@ -28,7 +29,7 @@ func respondWithStatus(a *kubetest.API, status string) {
 }
 
 func TestUserCertificate(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	u := kubeapi.UserCertificate{API: api, Request: []byte("the request"), TTL: time.Hour}
 	respondWithStatus(a, `{certificate: `+base64.StdEncoding.EncodeToString([]byte("the certificate"))+`}`)
 	certificate, err := u.Issue(t.Context(), env)
@@ -48,7 +49,7 @@ func TestUserCertificate(t *testing.T) {
 
 // A failed request is deleted, so that it cannot be signed later.
 func TestUserCertificateThatIsNotSigned(t *testing.T) {
-	a, env, api := withAPI(t)
+	a, env, api := kubeapitest.Start(t)
 	u := kubeapi.UserCertificate{API: api, Request: []byte("the request"), TTL: time.Hour}
 	respondWithStatus(a, `{conditions: [{type: Failed, status: "True", reason: SignerValidationFailure, message: refused}]}`)
 	if _, err := u.Issue(t.Context(), env); err == nil ||
