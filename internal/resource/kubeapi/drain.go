@@ -49,20 +49,29 @@ func (d Drain) podsToEvict(pods []*corev1.Pod) []*corev1.Pod {
 	})
 }
 
-// Properties of a Pod that must be evicted.
-const (
-	podUnmanaged = "no controller"   // the Pod will not be re-created
-	podEmptyDir  = "emptyDir"        // the Pod stores data on the node
-	podBudgets   = "several budgets" // the Pod cannot be evicted
-)
+// DrainDetails is the observation of a Drain.
+type DrainDetails struct {
+	Cordoned bool `json:"cordoned,omitempty"`
+	// Unresponsive has the details of the Ready condition if the kubelet has stopped reporting.
+	Unresponsive string `json:"unresponsive,omitempty"`
+	// Pods lists the Pods to evict, sorted by name.
+	Pods []PodToEvict `json:"pods,omitempty"`
+	// Budgets maps each PodDisruptionBudget that currently blocks an eviction ("default/web") to its status.
+	Budgets map[string]string `json:"budgets,omitempty"`
+}
 
-// Observe records these values:
-//   - "cordoned": yes or no
-//   - "silent": details, if the kubelet is unresponsive
-//   - "pod NAMESPACE/NAME": the comma-separated properties of each Pod to evict
-//   - "budget NAMESPACE/NAME": the status of each PodDisruptionBudget that currently blocks an eviction
-//
-// A missing or dead node is Absent.
+// PodToEvict is a Pod that must leave a drained node.
+type PodToEvict struct {
+	Name string `json:"name"` // includes the namespace: "default/web-1"
+	// Unmanaged is set if the Pod has no controller and will not be re-created.
+	Unmanaged bool `json:"unmanaged,omitempty"`
+	// EmptyDir is set if the Pod stores data on the node.
+	EmptyDir bool `json:"emptyDir,omitempty"`
+	// SeveralBudgets is set if more than one PodDisruptionBudget selects the Pod, so that it cannot be evicted.
+	SeveralBudgets bool `json:"severalBudgets,omitempty"`
+}
+
+// Observe records DrainDetails. A missing or dead node is Absent.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, node, err := readNode(ctx, env, d.API, d.Node)
 	if d.API.notCreatedYet(err) || err == nil && node == nil {
@@ -82,63 +91,49 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	o := resource.Observed{State: resource.Present,
-		Values: map[string]string{"cordoned": resource.YesNo(node.Spec.Unschedulable)}}
-	if why := unresponsiveReason(node); why != "" {
-		o.Values["silent"] = why
-	}
+	details := DrainDetails{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
+		Budgets: map[string]string{}}
 	for _, pod := range d.podsToEvict(pods) {
-		var known []string
-		if metav1.GetControllerOfNoCopy(pod) == nil {
-			known = append(known, podUnmanaged)
+		blocking := blockingBudgets(pod, budgets)
+		if len(blocking) == 1 {
+			details.Budgets[kube.NameOf(blocking[0])] = blocking[0].describe()
 		}
-		if hasEmptyDir(pod) {
-			known = append(known, podEmptyDir)
-		}
-		switch kept := blockingBudgets(pod, budgets); len(kept) {
-		case 0:
-		case 1:
-			o.Values["budget "+kube.NameOf(kept[0])] = kept[0].describe()
-		default:
-			known = append(known, podBudgets)
-		}
-		o.Values["pod "+kube.NameOf(pod)] = strings.Join(known, ",")
+		details.Pods = append(details.Pods, PodToEvict{
+			Name: kube.NameOf(pod), Unmanaged: metav1.GetControllerOfNoCopy(pod) == nil, EmptyDir: hasEmptyDir(pod),
+			SeveralBudgets: len(blocking) > 1,
+		})
 	}
-	return o, nil
+	return resource.Observed{State: resource.Present}.WithDetails(details), nil
 }
 
 // Diff describes what happens to the Pods and which budgets delay their eviction.
 func (d Drain) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Absent {
+	details := resource.DetailsOf[*DrainDetails](o)
+	if details == nil {
 		return nil
 	}
 	var changes []resource.Change
-	if o.Value("cordoned") == "no" {
+	if !details.Cordoned {
 		changes = append(changes, resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns})
 	}
 	var move, alone, emptyDir, several []string
-	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
-		pod, ok := strings.CutPrefix(name, "pod ")
-		if !ok {
-			continue
-		}
-		known := splitList(o.Value(name))
-		if slices.Contains(known, podUnmanaged) {
-			alone = append(alone, pod)
+	for _, pod := range details.Pods {
+		if pod.Unmanaged {
+			alone = append(alone, pod.Name)
 		} else {
-			move = append(move, pod)
-			if slices.Contains(known, podEmptyDir) {
-				emptyDir = append(emptyDir, pod)
+			move = append(move, pod.Name)
+			if pod.EmptyDir {
+				emptyDir = append(emptyDir, pod.Name)
 			}
 		}
-		if slices.Contains(known, podBudgets) {
-			several = append(several, pod)
+		if pod.SeveralBudgets {
+			several = append(several, pod.Name)
 		}
 	}
 	if len(move) > 0 {
 		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), resource.SomeOf(move)),
 			New: "moved to other nodes", Disturbs: true}
-		if why := o.Value("silent"); why != "" {
+		if why := details.Unresponsive; why != "" {
 			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
 		}
 		changes = append(changes, c)
@@ -151,11 +146,9 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
 			Old: "used by " + resource.SomeOf(emptyDir), New: "lost", Disturbs: true})
 	}
-	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
-		if b, ok := strings.CutPrefix(name, "budget "); ok {
-			changes = append(changes, resource.Change{What: "PodDisruptionBudget " + b, Old: "blocks eviction: it " +
-				o.Value(name), New: fmt.Sprintf("wait up to %s", d.timeout()), Disturbs: true})
-		}
+	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
+		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +
+			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.timeout()), Disturbs: true})
 	}
 	for _, pod := range several {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",

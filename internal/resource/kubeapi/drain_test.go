@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -380,7 +381,9 @@ func TestCriticalPodsThatComeBackStay(t *testing.T) {
 	for _, returns := range []bool{false, true} {
 		o, err := kubeapi.Drain{API: api, Node: "m1", Returns: returns}.Observe(t.Context(), env)
 		for pod, want := range map[string]bool{"approver": !returns, "dns": true, "web": true} {
-			if _, leaves := o.Values["pod a/"+pod]; leaves != want || err != nil {
+			leaves := slices.ContainsFunc(resource.DetailsOf[kubeapi.DrainDetails](o).Pods,
+				func(p kubeapi.PodToEvict) bool { return p.Name == "a/"+pod })
+			if leaves != want || err != nil {
 				t.Errorf("Returns = %t: %s is evicted = %t, %v", returns, pod, leaves, err)
 			}
 		}
