@@ -70,7 +70,7 @@ func TestDrainInWords(t *testing.T) {
 		{"a Pod without a controller", cordoned, []string{testPod("job-x", "", "", ", volumes: [{emptyDir: {}}]")},
 			"Pod default/job-x: present → lost: it has no controller"},
 		{"data", cordoned, []string{testPod("a", "ReplicaSet", "",
-			", volumes: [{name: x, secret: {}}, {name: y, emptyDir: {}}]")},
+			", volumes: [{name: x, secret: {}}, {name: z, emptyDir: {}}]")},
 			"Pods: 1 (default/a) → moved to other nodes\ndata in emptyDir volumes: used by default/a → lost"},
 		{"a budget that blocks", readyNode, []string{testPod("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget},
 			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes\n" +
