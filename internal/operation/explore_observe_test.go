@@ -100,7 +100,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeMember(r.Client, present(), w.member(etcdOfClient(r.Client), r.Name) >= 0)
 	case kubeapi.Drain:
 		node := w.machines[r.Node]
-		return w.observeNode(r.API, present("cordoned", "no", "pod default/app", ""), node.registered && !node.drained)
+		pods := kubeapi.DrainDetails{Pods: []kubeapi.PodToEvict{{Name: "default/app"}}}
+		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
 	case kubeapi.Node:
 		node := w.machines[r.Name]
 		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
