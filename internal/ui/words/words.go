@@ -1,0 +1,46 @@
+// Package words formats counts and long lists for messages. It imports only the standard library, so every layer and
+// the agent can use it.
+package words
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Plural returns one if n is 1, and many otherwise.
+func Plural(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// Count formats a number with a noun whose plural ends in an added "s": "1 host", "2 hosts", "0 hosts".
+func Count(n int, noun string) string {
+	return fmt.Sprintf("%d %s", n, Plural(n, noun, noun+"s"))
+}
+
+// Join joins up to limit names and counts the rest: "a, b and 3 more".
+func Join(names []string, limit int) string {
+	if more := len(names) - limit; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// List is like Join, but uses only commas, and never replaces a single name with a count: "a, b, 3 more".
+func List(names []string, limit int) string {
+	if more := len(names) - limit; more > 1 {
+		return fmt.Sprintf("%s, %d more", strings.Join(names[:limit], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Truncate returns up to limit items, followed by an item such as "and 3 more" if it omits any. It does not modify
+// its argument.
+func Truncate(items []string, limit int) []string {
+	if more := len(items) - limit; more > 0 {
+		return append(items[:limit:limit], fmt.Sprintf("and %d more", more))
+	}
+	return items
+}

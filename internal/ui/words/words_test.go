@@ -1,0 +1,37 @@
+package words
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCount(t *testing.T) {
+	for n, want := range []string{"0 hosts", "1 host", "2 hosts"} {
+		if got := Count(n, "host"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestLongLists(t *testing.T) {
+	for _, c := range []struct{ names, join, list, truncate string }{
+		{"", "", "", ""},
+		{"a b", "a, b", "a, b", "a|b"},
+		{"a b c", "a, b and 1 more", "a, b, c", "a|b|and 1 more"},
+		{"a b c d", "a, b and 2 more", "a, b, 2 more", "a|b|and 2 more"},
+	} {
+		names := strings.Fields(c.names)
+		if got := Join(names, 2); got != c.join {
+			t.Errorf("Join: got %q, want %q", got, c.join)
+		}
+		if got := List(names, 2); got != c.list {
+			t.Errorf("List: got %q, want %q", got, c.list)
+		}
+		if got := strings.Join(Truncate(names, 2), "|"); got != c.truncate {
+			t.Errorf("Truncate: got %q, want %q", got, c.truncate)
+		}
+		if got := strings.Join(names, " "); got != c.names {
+			t.Errorf("the argument %q was changed to %q", c.names, got)
+		}
+	}
+}
