@@ -2,39 +2,40 @@ package component
 
 import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 )
 
 // Managers returns the desired settings of the kubelet's CPU manager and memory manager.
-func (c Context) Managers() facts.Managers {
-	k := c.Cluster.Kubelet
+func Managers(c *cluster.Cluster) facts.Managers {
+	k := c.Kubelet
 	return checkpoint.ManagersOf(map[string]any{"kubeReserved": k.KubeReserved, "systemReserved": k.SystemReserved},
 		k.Config)
 }
 
 // StaleCheckpoints reports whether a host's kubelet has CPU or memory manager checkpoint files that would keep it from
 // starting with the desired settings.
-func (c Context) StaleCheckpoints(h v1alpha1.Host) bool {
+func StaleCheckpoints(c Context, h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Checkpoints
-	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, c.Managers())) > 0
+	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, Managers(c.Cluster))) > 0
 }
 
 // DropsCheckpointsLast reports whether a kubelet's stale CPU or memory manager checkpoints are deleted after all other
 // changes and a drain. They are deleted first instead if the kubelet is down, because it could not evict Pods and the
 // checkpoints may be the cause. They are also deleted first on a node that is still drained for a runtime change,
 // because all other drains wait for that node.
-func (c Context) DropsCheckpointsLast(h v1alpha1.Host) bool {
+func DropsCheckpointsLast(c Context, h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return k.Joined && c.Cluster.IsNode(h) && c.steady(h) && !k.Checkpoints.Down && c.StaleCheckpoints(h) &&
-		!c.RuntimeUnproven(h)
+	return k.Joined && c.Cluster.IsNode(h) && steady(c, h) && !k.Checkpoints.Down && StaleCheckpoints(c, h) &&
+		!RuntimeUnproven(c, h)
 }
 
 // CheckpointsUnproven reports whether a node's kubelet is down and has not written a new CPU or memory manager
 // checkpoint since the old one was deleted. This kubelet probably rejects its new settings, and the kubelets on other
 // nodes would too.
-func (c Context) CheckpointsUnproven(h v1alpha1.Host) bool {
+func CheckpointsUnproven(c Context, h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Joined && k.Checkpoints.Down && (k.Checkpoints.CPU.Policy == "" || k.Checkpoints.Memory.Policy == "") &&
-		!c.Drains(h)
+		!Drains(c, h)
 }

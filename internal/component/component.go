@@ -127,10 +127,10 @@ func HasAPIServer(f facts.Host) bool {
 // A healthy kubelet that is upgraded to a newer minor version is restarted last even if its static Pods are unhealthy,
 // since they may be restarting after an interrupted upgrade. The same applies if the host's runtime change or the
 // deletion of its kubelet checkpoints comes after all other changes.
-func (c Context) ManagesPods(h v1alpha1.Host) bool {
+func ManagesPods(c Context, h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return k.Kubelet && (c.olderKubelet(h) && len(k.Manifests) > 0 || c.ChangesRuntimeLast(h) ||
-		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && c.DropsCheckpointsLast(h))
+	return k.Kubelet && (OlderKubelet(c, h) && len(k.Manifests) > 0 || ChangesRuntimeLast(c, h) ||
+		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && DropsCheckpointsLast(c, h))
 }
 
 // ControlPlanePods returns the names of the control plane's static Pods. It excludes etcd, which must keep running
@@ -140,7 +140,7 @@ func ControlPlanePods() []string {
 }
 
 // StopsAPIServer reports whether a reachable host runs control plane components that are to be stopped.
-func (c Context) StopsAPIServer(host string) bool {
+func StopsAPIServer(c Context, host string) bool {
 	if i := slices.IndexFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == host }); i >= 0 {
 		return c.Leaving[i].Host != nil && IsControlPlane(*c.Leaving[i].Host)
 	}

@@ -27,7 +27,7 @@ func TestStopsAPIServer(t *testing.T) {
 	}
 	for host, want := range map[string]bool{"cp1": false, "w1": true, "cp8": true, "cp9": false, "w9": false,
 		"nobody": false} {
-		if got := c.StopsAPIServer(host); got != want {
+		if got := StopsAPIServer(c, host); got != want {
 			t.Errorf("StopsAPIServer(%s) = %t", host, got)
 		}
 	}

@@ -52,8 +52,9 @@ type Component struct {
 type List []Component
 
 // collect concatenates the values that all components declare for a host in one field.
-func collect[T any](c Context, h v1alpha1.Host, field func(Component) func(Context, v1alpha1.Host) []T) (all []T) {
-	for _, one := range c.All {
+func collect[T any](l List, c Context, h v1alpha1.Host,
+	field func(Component) func(Context, v1alpha1.Host) []T) (all []T) {
+	for _, one := range l {
 		if declared := field(one); declared != nil {
 			all = append(all, declared(c, h)...)
 		}
@@ -62,25 +63,25 @@ func collect[T any](c Context, h v1alpha1.Host, field func(Component) func(Conte
 }
 
 // Ports returns the ports of all components on a host, sorted by number.
-func (c Context) Ports(h v1alpha1.Host) []Port {
-	ports := collect(c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
+func (l List) Ports(c Context, h v1alpha1.Host) []Port {
+	ports := collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
 	slices.SortStableFunc(ports, func(a, b Port) int { return a.Number - b.Number })
 	return ports
 }
 
 // Withheld returns the goals (states that steps wait for) that cannot be reached while the given host is unreachable.
-func (c Context) Withheld(h v1alpha1.Host) []plan.Goal {
-	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
+func (l List) Withheld(c Context, h v1alpha1.Host) []plan.Goal {
+	return collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
 }
 
 // Packages returns the packages that all components need on a host.
-func (c Context) Packages(h v1alpha1.Host) []string {
-	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Packages })
+func (l List) Packages(c Context, h v1alpha1.Host) []string {
+	return collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Packages })
 }
 
 // Images returns the images that all components need on a host.
-func (c Context) Images(h v1alpha1.Host) []string {
-	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Images })
+func (l List) Images(c Context, h v1alpha1.Host) []string {
+	return collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Images })
 }
 
 // On returns a function, for Component.Images or Component.Packages, that yields the given image or package names for

@@ -14,37 +14,37 @@ const Tools = "tools"
 
 // HostImage returns the named host image, which is an image in the bundle that hosts run without a container runtime.
 // Older bundles have none, and provide the same binaries as Debian 12 packages.
-func (c Context) HostImage(name string) (image files.HostImage, found bool) {
-	return c.Unpacked(bundle.HostImagePrefix+name, name)
+func HostImage(b *bundle.Bundle, name string) (image files.HostImage, found bool) {
+	return Unpacked(b, bundle.HostImagePrefix+name, name)
 }
 
 // Unpacked looks up the bundle's image named by inBundle, and returns it as an image to unpack on hosts under the given
 // name.
-func (c Context) Unpacked(inBundle, name string) (image files.HostImage, found bool) {
-	if c.Bundle == nil {
+func Unpacked(b *bundle.Bundle, inBundle, name string) (image files.HostImage, found bool) {
+	if b == nil {
 		return image, false
 	}
-	part, found := c.Bundle.Image(inBundle)
+	part, found := b.Image(inBundle)
 	if !found {
 		return image, false
 	}
 	image = files.HostImage{Name: name, Content: part.Content()}
-	for _, b := range part.Blobs {
-		image.Layers = append(image.Layers, b.Digest.String())
+	for _, blob := range part.Blobs {
+		image.Layers = append(image.Layers, blob.Digest.String())
 	}
 	return image, true
 }
 
 // HasHostImages reports whether the bundle has images that hosts unpack and run without a container runtime.
-func (c Context) HasHostImages() bool {
-	_, found := c.HostImage(Tools)
+func HasHostImages(b *bundle.Bundle) bool {
+	_, found := HostImage(b, Tools)
 	return found
 }
 
 // ToolsInPath returns the systemd directive that adds the bundled tools, such as nft, to PATH after the host's own
 // binaries. It returns "" if the bundle has no such tools.
-func (c Context) ToolsInPath() string {
-	if !c.HasHostImages() {
+func ToolsInPath(b *bundle.Bundle) string {
+	if !HasHostImages(b) {
 		return ""
 	}
 	return "Environment=PATH=" + facts.SystemPath + ":" + facts.ToolsDir + "\n"
@@ -52,8 +52,8 @@ func (c Context) ToolsInPath() string {
 
 // Nft returns the path of nft on a host. It prefers the host's own binary to the bundled one, because an older nft may
 // fail on rules that a newer nft wrote.
-func (c Context) Nft(host string) string {
-	if c.HasHostImages() && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
+func Nft(c Context, host string) string {
+	if HasHostImages(c.Bundle) && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
 		return facts.ToolsDir + "/nft"
 	}
 	return facts.Nft

@@ -16,16 +16,16 @@ import (
 
 // Request completes a certificate request with the key algorithm and validity from the cluster file, and with the CA
 // that signs at the current stage of a CA rotation.
-func (c Context) Request(r pki.Request) pki.Request {
+func Request(c Context, r pki.Request) pki.Request {
 	k := c.Keys.OfCA(r.CA)
 	r.Algorithm, r.Validity = pki.Algorithm(c.Cluster.Certificates.Algorithm), c.Cluster.CertificateValidity()
 	r.Trust, r.Chain = k.Trust(), k.LeafChain()
 	return r
 }
 
-// KeysInUse returns the goal to which a host's steps contribute when they switch the host's components to the keys of
+// KeysGoal returns the goal to which a host's steps contribute when they switch the host's components to the keys of
 // the current key rotation stage.
-func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
+func KeysGoal(c Context, h v1alpha1.Host) plan.Goal {
 	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
 		return KeysOnWorkers
 	}

@@ -110,7 +110,7 @@ func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 // breaks the control plane does not reach all hosts. It excludes files that etcd or a systemd unit reads, which are
 // needed earlier. A new control plane node gets all files during host preparation, because other programs may read them
 // too.
-func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
+func ControlPlaneFiles(c Context, h v1alpha1.Host) []files.File {
 	var list []files.File
 	var taken []string
 	for _, o := range AllOptions(c.Cluster) {

@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// Retire returns the resource that allows the data of a host's former etcd member to be deleted. It returns nil if the
+// RetireMember returns the resource that allows the data of a host's former etcd member to be deleted. It returns nil if the
 // host has no static Pod manifest for that etcd cluster, or if the member belongs to an external etcd.
-func (c Context) Retire(e cluster.EtcdCluster, host string, f facts.Host) []resource.Resource {
+func RetireMember(c Context, e cluster.EtcdCluster, host string, f facts.Host) []resource.Resource {
 	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || !e.Events() && c.Cluster.Etcd.External.Wanted() {
 		return nil
 	}

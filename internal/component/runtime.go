@@ -13,18 +13,18 @@ func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
 }
 
 // ChangesRuntime reports whether a host currently uses a container runtime other than the desired one.
-func (c Context) ChangesRuntime(h v1alpha1.Host) bool {
+func ChangesRuntime(c Context, h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Runtime
 	return is != "" && is != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
 }
 
 // ChangesRuntimeLast reports whether a host changes its runtime last, after all other changes and a drain. An unhealthy
 // host changes it first instead, because the runtime may be the cause and the change may be a rollback.
-func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool { return c.ChangesRuntime(h) && c.steady(h) }
+func ChangesRuntimeLast(c Context, h v1alpha1.Host) bool { return ChangesRuntime(c, h) && steady(c, h) }
 
 // steady reports whether a host is currently healthy, so that a change of its kubelet or runtime can wait for all other
 // changes.
-func (c Context) steady(h v1alpha1.Host) bool {
+func steady(c Context, h v1alpha1.Host) bool {
 	f := c.Hosts[h.Name]
 	k := f.Kubernetes
 	return c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !HasAPIServer(f)) &&
@@ -33,7 +33,7 @@ func (c Context) steady(h v1alpha1.Host) bool {
 
 // RuntimeUnproven reports whether a node has switched to a new container runtime but still has the old runtime
 // installed, because an apply stopped halfway.
-func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
+func RuntimeUnproven(c Context, h v1alpha1.Host) bool {
 	f, name := c.Hosts[h.Name], c.Runtime(h).Name
 	former := func(r facts.ContainerRuntime) bool {
 		if r.Name == v1alpha1.Containerd && f.Docker.External { // a user-installed Docker needs containerd
@@ -42,5 +42,5 @@ func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
 		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)
 	}
 	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) &&
-		c.Restore == nil && !c.olderKubelet(h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
+		c.Restore == nil && !OlderKubelet(c, h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
 }

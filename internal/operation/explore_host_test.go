@@ -219,7 +219,7 @@ func (a *action) restart(u systemd.Unit) {
 	a.checkDrained(a.step)
 	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
 	if k.Checkpoints != (facts.Checkpoints{}) {
-		wanted := component.Context{Cluster: a.input.Cluster}.Managers()
+		wanted := component.Managers(a.input.Cluster)
 		k.Checkpoints = facts.Checkpoints{CPU: facts.Checkpoint{Policy: wanted.CPUPolicy},
 			Memory: facts.Checkpoint{Policy: wanted.MemoryPolicy}, Configured: wanted}
 	}

@@ -40,7 +40,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
 // It skips programs whose settings were not recorded when the bundle was built.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),
+	s := settingsCheck{bundle: wanted, unchanged: c.Running && !component.Upgrades(c),
 		emulated: c.Ahead != nil && wanted == c.Bundle}
 	f := c.Cluster.Cluster
 	for _, o := range component.AllOptions(c.Cluster) {

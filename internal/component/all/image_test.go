@@ -47,7 +47,8 @@ func TestImages(t *testing.T) {
 			model.Hosts = append(model.Hosts, v1alpha1.Host{Name: "e1", Roles: member})
 		}
 		model.Hosts = append(model.Hosts, v1alpha1.Host{Name: "w1", Roles: []v1alpha1.Role{v1alpha1.Worker}})
-		got := declared(model).Images(host)
+		in := declared(model)
+		got := in.All.Images(in, host)
 		slices.Sort(got)
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%v: %q; want %q", c.roles, got, c.want)
@@ -59,7 +60,8 @@ func TestImages(t *testing.T) {
 func TestEveryImageHasAComponent(t *testing.T) {
 	c := twoHosts(t, "network: {policy: true}\n")
 	c.Hosts = c.Hosts[:1]
-	needed := declared(c).Images(c.Hosts[0])
+	in := declared(c)
+	needed := in.All.Images(in, c.Hosts[0])
 	sources, err := filepath.Glob("../../distro/*/component.yaml")
 	if err != nil || len(sources) == 0 {
 		t.Fatal(err, len(sources))

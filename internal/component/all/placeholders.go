@@ -17,7 +17,7 @@ func unreachableSteps(c component.Context) []plan.Step {
 		if _, answered := c.Hosts[h.Name]; answered {
 			continue
 		}
-		if goals := c.Withheld(h); len(goals) > 0 {
+		if goals := c.All.Withheld(c, h); len(goals) > 0 {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "unreachable"}, Provides: goals})
 		}
 	}

@@ -37,7 +37,7 @@ func TestPortsPage(t *testing.T) {
 			in.Hosts[h.Name] = facts.Host{Firewall: "firewalld", SetClock: true}
 		}
 		for _, h := range in.Cluster.Hosts {
-			for _, p := range in.Ports(h) {
+			for _, p := range in.All.Ports(in, h) {
 				want[p.Open][strings.Replace(p.String(), "vrrp", "112", 1)] = true
 			}
 		}

@@ -34,7 +34,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
 		// removes all of it.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
-		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), in.KeysInUse(h)}
+		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), component.KeysGoal(in, h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			s.Resources = append(s.Resources, controlPlane(in)...)
 			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)

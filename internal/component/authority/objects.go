@@ -93,7 +93,7 @@ func tokenSteps(in component.Context) []plan.Step {
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,
-			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{in.KeysInUse(h)},
+			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{component.KeysGoal(in, h)},
 		})
 	}
 	return steps

@@ -90,7 +90,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				defaultDirectory(),
 				files.OwnProgram{Path: program},
 				credential.Certificate{Path: client,
-					Request: in.Request(pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
+					Request: component.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 				file,
 			}}
 		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key

@@ -37,7 +37,7 @@ func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 }
 
 func certificate(in component.Context, file string, r pki.Request) resource.Resource {
-	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: in.Request(r)}
+	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: component.Request(in, r)}
 }
 
 // apiServerSANs returns the SANs of the API server's serving certificate. They extend kubeadm's (GetAPIServerAltNames
@@ -82,7 +82,7 @@ func kubeconfigs(in component.Context, h v1alpha1.Host) []resource.Resource {
 		{schedulerConf, localURL(c, h), "system:kube-scheduler", nil},
 	} {
 		list = append(list, credential.Kubeconfig{Path: kubernetesDir + "/" + k.file, Cluster: c.Name, Server: k.server,
-			Request: in.Request(pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
+			Request: component.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
 				Client: true})})
 	}
 	return list

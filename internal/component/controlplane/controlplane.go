@@ -40,7 +40,7 @@ const (
 
 // Steps returns a step for each reachable control plane node, and the findings that block them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	images, problems := images(in.ControlPlanes())
+	images, problems := images(component.ControlPlaneBundle(in))
 	if len(problems) > 0 {
 		return nil, problems
 	}
@@ -80,7 +80,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
-	if !beside || !in.Upgrades() && !in.ReplacesMember(in.Hosts[h.Name]) {
+	if !beside || !component.Upgrades(in) && !component.ReplacesMember(in, in.Hosts[h.Name]) {
 		list = append(list, component.Member(main, h.Name))
 	}
 	asked := main.Hosts
@@ -120,7 +120,7 @@ func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 		return append(list, component.NewAPIServers)
 	}
 	list = append(list, component.RepointedEvents) // every API server uses all members of the events etcd
-	if in.Upgrades() {
+	if component.Upgrades(in) {
 		list = append(list, component.Upgraded)
 	}
 	if _, member := f.Kubernetes.Manifests["etcd.yaml"]; !member || !in.Cluster.HasMember(h) {
@@ -157,7 +157,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	}
 	s.Resources = slices.Concat(s.Resources, certificates(in, h), kubeconfigs(in, h))
 	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
-	for _, file := range append(in.ControlPlaneFiles(h), settings...) {
+	for _, file := range append(component.ControlPlaneFiles(in, h), settings...) {
 		s.Resources = append(s.Resources, file)
 	}
 	if !c.Audit.Disabled {
@@ -172,7 +172,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		schedulerPod(c, h, images[scheduler].Name),
 	}
 	for i := range pods {
-		emulate(&pods[i], in.Emulated())
+		emulate(&pods[i], component.EmulatedVersion(in))
 		followKeys(&pods[i], in.Keys)
 	}
 	// controllers and the scheduler must not run until the restored state has been cleaned up

@@ -86,7 +86,7 @@ func stopEventsSteps(c component.Context) []plan.Step {
 		}
 		list = append(list, plan.Step{
 			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
-			Resources: append(c.Retire(e, name, c.Hosts[name]),
+			Resources: append(component.RetireMember(c, e, name, c.Hosts[name]),
 				container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}),
 			Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
 		})

@@ -143,7 +143,7 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 	for _, r := range ours {
 		taken[managedPath(r)] = true
 	}
-	later := in.ControlPlaneFiles(h)
+	later := component.ControlPlaneFiles(in, h)
 	var list []resource.Resource
 	var conflicts []plan.Finding
 	for _, f := range c.Files {

@@ -94,8 +94,8 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 	var own []string // packages whose services a component starts, even if the user also lists them
 	if Provides(in.Bundle, f) {
 		p.Repository = repository(in.Bundle, f.OS).Digest.String()
-		if !in.HasHostImages() {
-			own = slices.Concat(basePackages, in.Packages(h))
+		if !component.HasHostImages(in.Bundle) {
+			own = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}
 	users := requested(in, f)

@@ -17,7 +17,7 @@ import (
 // runs before any service moves, so a port that is no longer needed is closed only by the next apply. The SSH port is
 // left alone, because it evidently works already.
 func openPorts(in component.Context, h v1alpha1.Host) (ports, protocols []string) {
-	for _, p := range in.Ports(h) {
+	for _, p := range in.All.Ports(in, h) {
 		switch rule := p.String(); {
 		case !p.Open || slices.Contains(ports, rule) || slices.Contains(protocols, rule):
 		case rule == p.Protocol:

@@ -13,19 +13,19 @@ import (
 // under the new configuration. With the static CPU policy a checkpoint can become stale during the run: a Pod evicted
 // from another node may land here and get a CPU that is about to be reserved.
 func checkpoints(in component.Context, h v1alpha1.Host, config files.File) []resource.Resource {
-	if !in.StaleCheckpoints(h) && in.Hosts[h.Name].Kubernetes.Checkpoints.CPU.Policy != checkpoint.StaticCPUs {
+	if !component.StaleCheckpoints(in, h) && in.Hosts[h.Name].Kubernetes.Checkpoints.CPU.Policy != checkpoint.StaticCPUs {
 		return nil
 	}
-	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: in.Managers(), EndFirst: endFirst(in, h)}}
+	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: component.Managers(in.Cluster), EndFirst: endFirst(in, h)}}
 }
 
 // checkpointFindings returns a warning about the effect of stale checkpoints on a node.
 func checkpointFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
-	if !in.StaleCheckpoints(h) || !in.Hosts[h.Name].Kubernetes.Joined {
+	if !component.StaleCheckpoints(in, h) || !in.Hosts[h.Name].Kubernetes.Joined {
 		return nil
 	}
 	how := "the node will be drained first"
-	if !in.Drains(h) {
+	if !component.Drains(in, h) {
 		how = "the node cannot be drained, so its Pods keep running and may be assigned different CPUs"
 	}
 	return []plan.Finding{{Host: h.Name, Careful: true,

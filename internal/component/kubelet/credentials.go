@@ -33,7 +33,7 @@ func credentials(in component.Context, h v1alpha1.Host) (credentials, joined res
 }
 
 func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
-	return in.Request(pki.Request{CA: pki.Kubernetes, CommonName: "system:node:" + h.Name,
+	return component.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: "system:node:" + h.Name,
 		Organizations: []string{"system:nodes"}, Client: true})
 }
 

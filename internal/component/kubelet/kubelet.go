@@ -83,24 +83,24 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
 			Resources: resources(in, h, f, program, config),
-			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), in.KeysInUse(h)},
+			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), component.KeysGoal(in, h)},
 			Steady:  true, // a kubelet that has just started may miss a manifest change
 			Ensures: probes(in.Cluster, h),
 		}
-		if in.Outdated(h) {
+		if component.Outdated(in, h) {
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
-		if in.RestartsPods(h) {
+		if component.RestartsPods(in, h) {
 			s.Restarts = staticPods(in, h)
-			s.Needs = append(s.Needs, in.Settled(h)...)
+			s.Needs = append(s.Needs, component.Settled(in, h)...)
 			s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 		}
-		if !in.ManagesPods(h) {
+		if !component.ManagesPods(in, h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
 		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
 		// order.
-		if in.CheckpointsUnproven(h) || in.StaleCheckpoints(h) && !in.Drains(h) && !in.RestartsPods(h) {
+		if component.CheckpointsUnproven(in, h) || component.StaleCheckpoints(in, h) && !component.Drains(in, h) && !component.RestartsPods(in, h) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
 		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
@@ -119,7 +119,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 		component.APIServerGone(h.Name),
 	}
 	switch {
-	case in.ManagesPods(h):
+	case component.ManagesPods(in, h):
 		list = append(list, staticPods(in, h)...)
 		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it uses the API servers on other hosts
 			list = append(list, component.Upgraded)
@@ -144,7 +144,7 @@ func staticPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 // endFirst returns the static Pods to stop before a kubelet restart that would otherwise kill them all at once. Each
 // Pod is listed before the Pods that it depends on.
 func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
-	if !in.RestartsPods(h) {
+	if !component.RestartsPods(in, h) {
 		return nil
 	}
 	names := append([]string{facts.MainEtcd, facts.EventsEtcd}, component.ControlPlanePods()...)
@@ -163,7 +163,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		private(checkpoint.Config, config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, in.ToolsInPath())),
+		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, component.ToolsInPath(in.Bundle))),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{

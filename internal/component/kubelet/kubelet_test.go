@@ -254,8 +254,8 @@ kubelet:
 		if err := errors.Join(err, yaml.Unmarshal([]byte(text), &fields)); err != nil {
 			t.Fatal(err)
 		}
-		if got := checkpoint.ManagersOf(fields); got != in.Managers() || (got.ReservedCount == 2) != (more != "") {
-			t.Errorf("the configuration has %+v; want %+v", got, in.Managers())
+		if got := checkpoint.ManagersOf(fields); got != component.Managers(in.Cluster) || (got.ReservedCount == 2) != (more != "") {
+			t.Errorf("the configuration has %+v; want %+v", got, component.Managers(in.Cluster))
 		}
 	}
 }

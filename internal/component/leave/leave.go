@@ -48,7 +48,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops, ends := in.StopsAPIServer(h.Name), losesEtcdMember(in, h)
+		stops, ends := component.StopsAPIServer(in.Context, h.Name), losesEtcdMember(in, h)
 		if !stops && !ends {
 			continue
 		}
@@ -58,7 +58,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
 		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: membersRemoved(in, h.Name)}
 		if ends {
-			ended.Resources = in.Retire(in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
+			ended.Resources = component.RetireMember(in.Context, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
 		steps = append(steps, ended)
 		p := plan.Finding{Host: h.Name, Careful: true,
@@ -135,8 +135,8 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
 	if l.Host != nil {
-		retire := slices.Concat(in.Retire(in.Cluster.MainEtcd(), l.Name, *l.Host),
-			in.Retire(in.Cluster.EventsEtcd(), l.Name, *l.Host))
+		retire := slices.Concat(component.RetireMember(in.Context, in.Cluster.MainEtcd(), l.Name, *l.Host),
+			component.RetireMember(in.Context, in.Cluster.EventsEtcd(), l.Name, *l.Host))
 		if len(retire) > 0 {
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Leaves: l.Name, Requires: done, Needs: needs,
 				Resources: retire}

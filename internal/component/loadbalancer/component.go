@@ -48,7 +48,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // restarted.
 func packages(in component.Context, h v1alpha1.Host) []string {
 	switch has := in.Hosts[h.Name].Ways; {
-	case in.HasHostImages() && !has.Packaged:
+	case component.HasHostImages(in.Bundle) && !has.Packaged:
 		return nil
 	case in.Cluster.HoldsVIP(h) || has.Address:
 		return []string{"haproxy", "keepalived"}

@@ -43,7 +43,7 @@ func vipResources(in component.Context, h v1alpha1.Host, f facts.Host) []resourc
 	p := programOf(in, "keepalived")
 	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f, p))
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
-	return slices.Concat(kernel.NftablesRules(in.Nft(h.Name), RulesUnit,
+	return slices.Concat(kernel.NftablesRules(component.Nft(in, h.Name), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
 		[]resource.Resource{health}, p.unitResources(AddressUnit, config, unit))
 }

@@ -52,7 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, endpointHosts(in, h)...)
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
 		}
-		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), in.KeysInUse(h))
+		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), component.KeysGoal(in, h))
 		steps = append(steps, s)
 	}
 	return steps, problems(in)

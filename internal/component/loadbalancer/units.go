@@ -24,7 +24,7 @@ type program struct {
 // /etc is bind-mounted, because a mount of a single file or directory would keep the old version after it is replaced.
 // The notify socket is mounted explicitly, because older systemd versions do not do so.
 func programOf(in component.Context, name string) program {
-	image, found := in.HostImage(name)
+	image, found := component.HostImage(in.Bundle, name)
 	if !found {
 		return program{}
 	}

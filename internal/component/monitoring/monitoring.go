@@ -29,7 +29,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 		return nil, nil
 	}
 	// Unpack a separate copy, because another step installs and removes the load balancer's copy.
-	image, found := in.Unpacked(bundle.HostImagePrefix+"haproxy", "metrics")
+	image, found := component.Unpacked(in.Bundle, bundle.HostImagePrefix+"haproxy", "metrics")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(

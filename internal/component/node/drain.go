@@ -16,14 +16,14 @@ func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
 		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: h.Name, Returns: true}},
-		Needs:     append(in.Settled(h), component.Access, component.Networked, component.Images(h.Name)),
+		Needs:     append(component.Settled(in, h), component.Access, component.Networked, component.Images(h.Name)),
 		Provides:  []plan.Goal{component.Drained(h.Name)},
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
 	}
-	if in.Outdated(h) {
+	if component.Outdated(in, h) {
 		s.Needs = append(s.Needs, component.APIVersionsKnown)
 	}
-	if in.DropsCheckpointsLast(h) {
+	if component.DropsCheckpointsLast(in, h) {
 		s.Needs = append(s.Needs, component.CheckpointsProven)
 	}
 	if h.Name != in.Executor {

@@ -33,12 +33,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		node := kubeapi.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
-		if in.ChangesRuntime(h) {
+		if component.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
-		if in.Drains(h) {
+		if component.Drains(in, h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
-			if in.DropsCheckpointsLast(h) {
+			if component.DropsCheckpointsLast(in, h) {
 				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 			}
 			steps = append(steps, drain(in, h))
@@ -48,7 +48,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: []resource.Resource{node},
 			Needs:     []plan.Goal{component.Kubelet(h.Name), component.Access},
 		}
-		if in.RuntimeUnproven(h) {
+		if component.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
 		}
 		if becomesNode(in, h) {

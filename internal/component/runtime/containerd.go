@@ -132,7 +132,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + in.ToolsInPath() + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
+` + component.ToolsInPath(in.Bundle) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify

@@ -19,7 +19,7 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 		Requires:  after,
 		Provides:  []plan.Goal{component.Images(h.Name)},
 	}
-	if !in.Drains(h) { // on a drained node the binaries wait for the drain, which needs the images
+	if !component.Drains(in, h) { // on a drained node the binaries wait for the drain, which needs the images
 		// The binaries share blobs with image layers, so this order transfers them only once.
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
@@ -33,7 +33,7 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 // imagesOf returns the images that a host needs from the bundle. During an upgrade, control plane nodes also get the
 // newer control plane images, and keep the current ones for a rollback.
 func imagesOf(in component.Context, h v1alpha1.Host) []containerd.Image {
-	names := in.Images(h)
+	names := in.All.Images(in, h)
 	list := imagesFrom(in.Bundle, names)
 	if in.Ahead != nil {
 		ahead := slices.DeleteFunc(component.ControlPlanePods(),

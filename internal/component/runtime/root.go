@@ -12,7 +12,7 @@ import (
 // rootMoves reports whether containerd's root directory on a host differs from the one in the cluster file.
 func rootMoves(in component.Context, h v1alpha1.Host) bool {
 	root := in.Hosts[h.Name].Kubernetes.RuntimeRoot
-	return in.Runtime(h).Name == v1alpha1.Containerd && !in.ChangesRuntime(h) &&
+	return in.Runtime(h).Name == v1alpha1.Containerd && !component.ChangesRuntime(in, h) &&
 		root != "" && root != in.Cluster.RuntimeOf(h).Root
 }
 

@@ -87,7 +87,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: slices.Concat(programs, cniDirectories(), earlierCNI(in, h), e.resources(in, h, pause)),
 			Ensures:   e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
 		}
-		if in.ChangesRuntime(h) {
+		if component.ChangesRuntime(in, h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
 		} else if rootMoves(in, h) {
 			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
@@ -96,12 +96,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// how a reset must stop its Pods.
 		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
 		steps = append(steps, s)
-		if in.RuntimeUnproven(h) {
+		if component.RuntimeUnproven(in, h) {
 			steps = append(steps, proofStep(in, h))
 		}
-		if !in.ChangesRuntime(h) {
+		if !component.ChangesRuntime(in, h) {
 			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
-		} else if in.ChangesRuntimeLast(h) { // until then, new Pods start under the old runtime
+		} else if component.ChangesRuntimeLast(in, h) { // until then, new Pods start under the old runtime
 			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
 	}

@@ -28,7 +28,7 @@ type daemon struct {
 }
 
 func daemonOf(in component.Context, f facts.Host) daemon {
-	if image, found := in.HostImage("chrony"); found {
+	if image, found := component.HostImage(in.Bundle, "chrony"); found {
 		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift", client, &image}
 	}
 	if f.Packages == "dnf" {

@@ -15,7 +15,7 @@ import (
 // duplicates.
 func ListenPorts(c component.Context, h v1alpha1.Host) []component.Port {
 	var list []component.Port
-	for _, p := range c.Ports(h) {
+	for _, p := range c.All.Ports(c, h) {
 		for n := p.Number; p.Process != "" && n <= max(p.Number, p.Last); n++ {
 			list = append(list, component.Port{Protocol: p.Protocol, Number: n, Process: p.Process})
 		}

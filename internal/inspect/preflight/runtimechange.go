@@ -14,7 +14,7 @@ func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubeapi
 	in := component.Context{Cluster: c, Hosts: hosts}
 	report, host := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, component.Executor(c, hosts)
 	for _, h := range c.Nodes() {
-		if in.ChangesRuntime(h) {
+		if component.ChangesRuntime(in, h) {
 			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime
 		}
 	}

@@ -68,7 +68,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStart=` + image.Dir() + `/coredns -conf ` + corefilePath + `
-ExecStop=-+` + in.Nft(h.Name) + ` add element ` + table + ` stopping { 53 timeout 2s }
+ExecStop=-+` + component.Nft(in, h.Name) + ` add element ` + table + ` stopping { 53 timeout 2s }
 TimeoutStopSec=10
 Restart=always
 RestartSec=1

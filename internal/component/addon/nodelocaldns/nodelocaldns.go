@@ -19,7 +19,7 @@ const (
 // Steps returns the steps for each reachable node, and findings that describe the effect of the change on Pods.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
-	image, found := in.Unpacked("coredns", "coredns")
+	image, found := component.Unpacked(in.Bundle, "coredns", "coredns")
 	if address.IsValid() && !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
