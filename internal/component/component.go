@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -119,43 +118,10 @@ func HasAPIServer(f facts.Host) bool {
 	return exists
 }
 
-// ManagesPods reports whether a host's running kubelet applies the changes to its static Pods before the kubelet itself
-// is restarted. That is the case on a control plane node whose kubelet and API server are healthy: after a restart, a
-// kubelet does not manage static Pods until an API server accepts it at the new address and with the new certificate,
-// and a newer kubelet must not start before its API server.
-//
-// A healthy kubelet that is upgraded to a newer minor version is restarted last even if its static Pods are unhealthy,
-// since they may be restarting after an interrupted upgrade. The same applies if the host's runtime change or the
-// deletion of its kubelet checkpoints comes after all other changes.
-func ManagesPods(c Context, h v1alpha1.Host) bool {
-	k := c.Hosts[h.Name].Kubernetes
-	return k.Kubelet && (OlderKubelet(c, h) && len(k.Manifests) > 0 || ChangesRuntimeLast(c, h) ||
-		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && DropsCheckpointsLast(c, h))
-}
-
 // ControlPlanePods returns the names of the control plane's static Pods. It excludes etcd, which must keep running
 // until its member is removed.
 func ControlPlanePods() []string {
 	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
-}
-
-// StopsAPIServer reports whether a reachable host runs control plane components that are to be stopped.
-func StopsAPIServer(c Context, host string) bool {
-	if i := slices.IndexFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == host }); i >= 0 {
-		return c.Leaving[i].Host != nil && IsControlPlane(*c.Leaving[i].Host)
-	}
-	f, answered := c.Hosts[host]
-	h := c.Cluster.Host(host)
-	return answered && h != nil && !slices.Contains(h.Roles, v1alpha1.ControlPlane) && IsControlPlane(f)
-}
-
-// IsControlPlane reports whether a host runs control plane components, or is in the middle of stopping them. Any host
-// with static Pods and the Kubernetes CA's key counts. Static Pods alone are not enough, because other hosts may run
-// etcd.
-func IsControlPlane(f facts.Host) bool {
-	k := f.Kubernetes
-	return slices.ContainsFunc(ControlPlanePods(), func(name string) bool { return k.Manifests[name+".yaml"] != "" }) ||
-		len(k.Manifests) > 0 && k.CAs[pki.Kubernetes].Key
 }
 
 // SeparatesEvents reports whether a host's API server stores events in a separate etcd cluster.

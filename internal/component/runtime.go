@@ -1,8 +1,6 @@
 package component
 
 import (
-	"slices"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
@@ -10,37 +8,4 @@ import (
 // Runtime returns the desired container runtime of a host.
 func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
 	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
-}
-
-// ChangesRuntime reports whether a host currently uses a container runtime other than the desired one.
-func ChangesRuntime(c Context, h v1alpha1.Host) bool {
-	is := c.Hosts[h.Name].Kubernetes.Runtime
-	return is != "" && is != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
-}
-
-// ChangesRuntimeLast reports whether a host changes its runtime last, after all other changes and a drain. An unhealthy
-// host changes it first instead, because the runtime may be the cause and the change may be a rollback.
-func ChangesRuntimeLast(c Context, h v1alpha1.Host) bool { return ChangesRuntime(c, h) && steady(c, h) }
-
-// steady reports whether a host is currently healthy, so that a change of its kubelet or runtime can wait for all other
-// changes.
-func steady(c Context, h v1alpha1.Host) bool {
-	f := c.Hosts[h.Name]
-	k := f.Kubernetes
-	return c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !HasAPIServer(f)) &&
-		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
-}
-
-// RuntimeUnproven reports whether a node has switched to a new container runtime but still has the old runtime
-// installed, because an apply stopped halfway.
-func RuntimeUnproven(c Context, h v1alpha1.Host) bool {
-	f, name := c.Hosts[h.Name], c.Runtime(h).Name
-	former := func(r facts.ContainerRuntime) bool {
-		if r.Name == v1alpha1.Containerd && f.Docker.External { // a user-installed Docker needs containerd
-			return false
-		}
-		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)
-	}
-	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) &&
-		c.Restore == nil && !OlderKubelet(c, h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
@@ -219,7 +219,7 @@ func (a *action) restart(u systemd.Unit) {
 	a.checkDrained(a.step)
 	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
 	if k.Checkpoints != (facts.Checkpoints{}) {
-		wanted := component.Managers(a.input.Cluster)
+		wanted := transition.Managers(a.input.Cluster)
 		k.Checkpoints = facts.Checkpoints{CPU: facts.Checkpoint{Policy: wanted.CPUPolicy},
 			Memory: facts.Checkpoint{Policy: wanted.MemoryPolicy}, Configured: wanted}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -40,7 +41,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
 // It skips programs whose settings were not recorded when the bundle was built.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	s := settingsCheck{bundle: wanted, unchanged: c.Running && !component.Upgrades(c),
+	s := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
 		emulated: c.Ahead != nil && wanted == c.Bundle}
 	f := c.Cluster.Cluster
 	for _, o := range component.AllOptions(c.Cluster) {

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -34,7 +35,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
 		// removes all of it.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
-		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), component.KeysGoal(in, h)}
+		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), keyuse.Goal(in, h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			s.Resources = append(s.Resources, controlPlane(in)...)
 			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -93,7 +94,7 @@ func tokenSteps(in component.Context) []plan.Step {
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,
-			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{component.KeysGoal(in, h)},
+			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{keyuse.Goal(in, h)},
 		})
 	}
 	return steps

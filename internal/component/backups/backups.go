@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -90,7 +91,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				defaultDirectory(),
 				files.OwnProgram{Path: program},
 				credential.Certificate{Path: client,
-					Request: component.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
+					Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 				file,
 			}}
 		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key

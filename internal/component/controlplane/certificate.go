@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -37,7 +38,7 @@ func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 }
 
 func certificate(in component.Context, file string, r pki.Request) resource.Resource {
-	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: component.Request(in, r)}
+	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: keyuse.Request(in, r)}
 }
 
 // apiServerSANs returns the SANs of the API server's serving certificate. They extend kubeadm's (GetAPIServerAltNames
@@ -82,7 +83,7 @@ func kubeconfigs(in component.Context, h v1alpha1.Host) []resource.Resource {
 		{schedulerConf, localURL(c, h), "system:kube-scheduler", nil},
 	} {
 		list = append(list, credential.Kubeconfig{Path: kubernetesDir + "/" + k.file, Cluster: c.Name, Server: k.server,
-			Request: component.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
+			Request: keyuse.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
 				Client: true})})
 	}
 	return list

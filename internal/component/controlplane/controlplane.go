@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -40,7 +41,7 @@ const (
 
 // Steps returns a step for each reachable control plane node, and the findings that block them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	images, problems := images(component.ControlPlaneBundle(in))
+	images, problems := images(transition.ControlPlaneBundle(in))
 	if len(problems) > 0 {
 		return nil, problems
 	}
@@ -80,7 +81,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
-	if !beside || !component.Upgrades(in) && !component.ReplacesMember(in, in.Hosts[h.Name]) {
+	if !beside || !transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name]) {
 		list = append(list, component.Member(main, h.Name))
 	}
 	asked := main.Hosts
@@ -120,7 +121,7 @@ func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 		return append(list, component.NewAPIServers)
 	}
 	list = append(list, component.RepointedEvents) // every API server uses all members of the events etcd
-	if component.Upgrades(in) {
+	if transition.Upgrades(in) {
 		list = append(list, component.Upgraded)
 	}
 	if _, member := f.Kubernetes.Manifests["etcd.yaml"]; !member || !in.Cluster.HasMember(h) {
@@ -172,7 +173,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		schedulerPod(c, h, images[scheduler].Name),
 	}
 	for i := range pods {
-		emulate(&pods[i], component.EmulatedVersion(in))
+		emulate(&pods[i], transition.EmulatedVersion(in))
 		followKeys(&pods[i], in.Keys)
 	}
 	// controllers and the scheduler must not run until the restored state has been cleaned up

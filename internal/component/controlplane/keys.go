@@ -6,14 +6,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 )
 
 // followKeys marks a Pod so that it is replaced when a key changes that is read only at startup or that long-lived
 // connections depend on. All control plane Pods on the host are replaced: leaders exit when their API server stops
 // anyway, and the kubelet would restart them with a growing back-off.
 func followKeys(pod *corev1.Pod, keys rotation.State) {
-	component.MarkKeys(pod, keys.Content(rotation.Kubernetes), keys.At(rotation.Kubelet, rotation.Issuing),
+	keyuse.Mark(pod, keys.Content(rotation.Kubernetes), keys.At(rotation.Kubelet, rotation.Issuing),
 		keys.Accepts(rotation.Etcd), keys.Content(rotation.ServiceAccounts), keys.Content(rotation.Encryption))
 	command := pod.Spec.Containers[0].Command
 	for i, arg := range command {

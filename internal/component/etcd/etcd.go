@@ -13,6 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -206,10 +208,10 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	// write data again in the meantime. While etcd is over its quota no API server is stopped, because the steps that
 	// bring API servers back run only after the steps of all members.
 	if !in.Etcd.Events() && !in.Members.learner[h.Name] && !in.full() &&
-		(component.ReplacesAPIServer(in.Context, f) || component.ReplacesMember(in.Context, f)) {
+		(transition.ReplacesAPIServer(in.Context, f) || transition.ReplacesMember(in.Context, f)) {
 		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
 		// otherwise the API server's own step brings it back before the next host's turn
-		if !component.ReplacesAPIServer(in.Context, f) {
+		if !transition.ReplacesAPIServer(in.Context, f) {
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
@@ -223,7 +225,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
 	request := func(r pki.Request) pki.Request {
 		r.CA, r.Client = pki.Etcd, true // etcd's gRPC gateway uses the server certificate as a client certificate
-		return component.Request(in, r)
+		return keyuse.Request(in, r)
 	}
 	// kubeadm includes only the node's first address, but a dual-stack host is reached on both.
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -86,7 +87,7 @@ func stopEventsSteps(c component.Context) []plan.Step {
 		}
 		list = append(list, plan.Step{
 			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
-			Resources: append(component.RetireMember(c, e, name, c.Hosts[name]),
+			Resources: append(transition.RetireMember(c, e, name, c.Hosts[name]),
 				container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}),
 			Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -51,7 +52,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 // image content changes, even under the same name.
 func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 	image bundle.Part) (files.File, resource.Probe, error) {
-	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
+	keyuse.Mark(&pod, in.Keys.Accepts(rotation.Etcd))
 	return staticpod.Manifest(pod,
 		append(component.OptionsOf(in.Cluster, "etcd").Digests(in.Cluster, h), image.Content())...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
@@ -94,7 +95,7 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 	var own []string // packages whose services a component starts, even if the user also lists them
 	if Provides(in.Bundle, f) {
 		p.Repository = repository(in.Bundle, f.OS).Digest.String()
-		if !component.HasHostImages(in.Bundle) {
+		if !hostimage.Available(in.Bundle) {
 			own = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}

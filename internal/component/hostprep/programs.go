@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -20,7 +21,7 @@ var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "ip
 // the cluster file, unless an older bundle is or was in use.
 func needed(in component.Context, h v1alpha1.Host) []string {
 	f, names := in.Hosts[h.Name], slices.Concat(basePackages, in.All.Packages(in, h))
-	if component.HasHostImages(in.Bundle) { // keep packages installed earlier: volumes and users may rely on them
+	if hostimage.Available(in.Bundle) { // keep packages installed earlier: volumes and users may rely on them
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
 	}
 	if Provides(in.Bundle, f) {
@@ -36,7 +37,7 @@ func needed(in component.Context, h v1alpha1.Host) []string {
 // tools returns the resources for the bundled host tools. Their path is the same for every version, so an update
 // restarts nothing.
 func tools(in component.Context) []resource.Resource {
-	image, found := component.HostImage(in.Bundle, component.Tools)
+	image, found := hostimage.Find(in.Bundle, hostimage.Tools)
 	if !found {
 		return nil
 	}
@@ -52,7 +53,7 @@ type hostRequirement struct {
 
 // missing returns the requirements that a host lacks and that no host image provides.
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirement {
-	c, node, older := in.Cluster, in.Cluster.IsNode(h), !component.HasHostImages(in.Bundle)
+	c, node, older := in.Cluster, in.Cluster.IsNode(h), !hostimage.Available(in.Bundle)
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
 	const rebuild = "this bundle cannot be used for the host until it is rebuilt"

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -33,7 +34,7 @@ func credentials(in component.Context, h v1alpha1.Host) (credentials, joined res
 }
 
 func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
-	return component.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: "system:node:" + h.Name,
+	return keyuse.Request(in, pki.Request{CA: pki.Kubernetes, CommonName: "system:node:" + h.Name,
 		Organizations: []string{"system:nodes"}, Client: true})
 }
 

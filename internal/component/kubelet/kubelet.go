@@ -11,6 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
@@ -83,24 +86,24 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
 			Resources: resources(in, h, f, program, config),
-			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), component.KeysGoal(in, h)},
+			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), keyuse.Goal(in, h)},
 			Steady:  true, // a kubelet that has just started may miss a manifest change
 			Ensures: probes(in.Cluster, h),
 		}
-		if component.Outdated(in, h) {
+		if transition.Outdated(in, h) {
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
-		if component.RestartsPods(in, h) {
+		if restartsPods(in, h) {
 			s.Restarts = staticPods(in, h)
-			s.Needs = append(s.Needs, component.Settled(in, h)...)
+			s.Needs = append(s.Needs, transition.Settled(in, h)...)
 			s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 		}
-		if !component.ManagesPods(in, h) {
+		if !transition.ManagesPods(in, h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
 		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
 		// order.
-		if component.CheckpointsUnproven(in, h) || component.StaleCheckpoints(in, h) && !component.Drains(in, h) && !component.RestartsPods(in, h) {
+		if checkpointsUnproven(in, h) || transition.StaleCheckpoints(in, h) && !transition.Drains(in, h) && !restartsPods(in, h) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
 		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
@@ -119,7 +122,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 		component.APIServerGone(h.Name),
 	}
 	switch {
-	case component.ManagesPods(in, h):
+	case transition.ManagesPods(in, h):
 		list = append(list, staticPods(in, h)...)
 		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it uses the API servers on other hosts
 			list = append(list, component.Upgraded)
@@ -144,7 +147,7 @@ func staticPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 // endFirst returns the static Pods to stop before a kubelet restart that would otherwise kill them all at once. Each
 // Pod is listed before the Pods that it depends on.
 func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
-	if !component.RestartsPods(in, h) {
+	if !restartsPods(in, h) {
 		return nil
 	}
 	names := append([]string{facts.MainEtcd, facts.EventsEtcd}, component.ControlPlanePods()...)
@@ -163,7 +166,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		private(checkpoint.Config, config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, component.ToolsInPath(in.Bundle))),
+		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.Bundle))),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{

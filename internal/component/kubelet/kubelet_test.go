@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -254,8 +255,8 @@ kubelet:
 		if err := errors.Join(err, yaml.Unmarshal([]byte(text), &fields)); err != nil {
 			t.Fatal(err)
 		}
-		if got := checkpoint.ManagersOf(fields); got != component.Managers(in.Cluster) || (got.ReservedCount == 2) != (more != "") {
-			t.Errorf("the configuration has %+v; want %+v", got, component.Managers(in.Cluster))
+		if got := checkpoint.ManagersOf(fields); got != transition.Managers(in.Cluster) || (got.ReservedCount == 2) != (more != "") {
+			t.Errorf("the configuration has %+v; want %+v", got, transition.Managers(in.Cluster))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -48,7 +49,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops, ends := component.StopsAPIServer(in.Context, h.Name), losesEtcdMember(in, h)
+		stops, ends := transition.StopsAPIServer(in.Context, h.Name), losesEtcdMember(in, h)
 		if !stops && !ends {
 			continue
 		}
@@ -58,7 +59,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
 		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: membersRemoved(in, h.Name)}
 		if ends {
-			ended.Resources = component.RetireMember(in.Context, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
+			ended.Resources = transition.RetireMember(in.Context, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
 		steps = append(steps, ended)
 		p := plan.Finding{Host: h.Name, Careful: true,
@@ -126,7 +127,7 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 	}
 	steps = append(steps, drain)
 	done := []plan.Condition{plan.After(drain.StepID)}
-	if l.Host != nil && component.IsControlPlane(*l.Host) {
+	if l.Host != nil && transition.IsControlPlane(*l.Host) {
 		s := stop(in, l.Name, l.Name, done...)
 		steps, done = append(steps, s), append(done, plan.After(s.StepID))
 	}
@@ -135,8 +136,8 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
 	if l.Host != nil {
-		retire := slices.Concat(component.RetireMember(in.Context, in.Cluster.MainEtcd(), l.Name, *l.Host),
-			component.RetireMember(in.Context, in.Cluster.EventsEtcd(), l.Name, *l.Host))
+		retire := slices.Concat(transition.RetireMember(in.Context, in.Cluster.MainEtcd(), l.Name, *l.Host),
+			transition.RetireMember(in.Context, in.Cluster.EventsEtcd(), l.Name, *l.Host))
 		if len(retire) > 0 {
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Leaves: l.Name, Requires: done, Needs: needs,
 				Resources: retire}

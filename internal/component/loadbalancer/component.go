@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -48,7 +49,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // restarted.
 func packages(in component.Context, h v1alpha1.Host) []string {
 	switch has := in.Hosts[h.Name].Ways; {
-	case component.HasHostImages(in.Bundle) && !has.Packaged:
+	case hostimage.Available(in.Bundle) && !has.Packaged:
 		return nil
 	case in.Cluster.HoldsVIP(h) || has.Address:
 		return []string{"haproxy", "keepalived"}

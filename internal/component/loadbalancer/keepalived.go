@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -43,7 +44,7 @@ func vipResources(in component.Context, h v1alpha1.Host, f facts.Host) []resourc
 	p := programOf(in, "keepalived")
 	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f, p))
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
-	return slices.Concat(kernel.NftablesRules(component.Nft(in, h.Name), RulesUnit,
+	return slices.Concat(kernel.NftablesRules(hostimage.Nft(in, h.Name), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
 		[]resource.Resource{health}, p.unitResources(AddressUnit, config, unit))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -52,7 +53,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, endpointHosts(in, h)...)
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
 		}
-		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), component.KeysGoal(in, h))
+		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), keyuse.Goal(in, h))
 		steps = append(steps, s)
 	}
 	return steps, problems(in)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -36,13 +37,13 @@ func waitsForNewAPIServers(in component.Context, h v1alpha1.Host) bool {
 func held(in component.Context) bool {
 	holders := in.Reachable(in.Cluster.VRRPHosts())
 	return len(holders) == 0 ||
-		slices.ContainsFunc(holders, func(h v1alpha1.Host) bool { return !component.StopsAPIServer(in, h.Name) })
+		slices.ContainsFunc(holders, func(h v1alpha1.Host) bool { return !transition.StopsAPIServer(in, h.Name) })
 }
 
 // provides returns the goals that the step on h contributes to. A host that must first stop its API server has no load
 // balancer clients yet.
 func provides(in component.Context, h v1alpha1.Host, held bool) []plan.Goal {
-	c, stops := in.Cluster, component.StopsAPIServer(in, h.Name)
+	c, stops := in.Cluster, transition.StopsAPIServer(in, h.Name)
 	var list []plan.Goal
 	if c.HoldsVIP(h) {
 		list = append(list, component.APIPort(h.Name)) // its current load balancer may still occupy the API port

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -24,7 +25,7 @@ type program struct {
 // /etc is bind-mounted, because a mount of a single file or directory would keep the old version after it is replaced.
 // The notify socket is mounted explicitly, because older systemd versions do not do so.
 func programOf(in component.Context, name string) program {
-	image, found := component.HostImage(in.Bundle, name)
+	image, found := hostimage.Find(in.Bundle, name)
 	if !found {
 		return program{}
 	}

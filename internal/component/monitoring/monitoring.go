@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -29,7 +30,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 		return nil, nil
 	}
 	// Unpack a separate copy, because another step installs and removes the load balancer's copy.
-	image, found := component.Unpacked(in.Bundle, bundle.HostImagePrefix+"haproxy", "metrics")
+	image, found := hostimage.Unpacked(in.Bundle, bundle.HostImagePrefix+"haproxy", "metrics")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -37,7 +38,7 @@ func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 		return list
 	}
 	rules := files.NewFile(masqueradePath, masqueradeRules(in.Cluster))
-	return append(list, kernel.NftablesRules(component.Nft(in, h.Name), masqueradeUnit,
+	return append(list, kernel.NftablesRules(hostimage.Nft(in, h.Name), masqueradeUnit,
 		"Rules for what Pods send out of the cluster", rules, masqueradeTables(in.Cluster)...)...)
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -16,14 +17,14 @@ func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
 		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: h.Name, Returns: true}},
-		Needs:     append(component.Settled(in, h), component.Access, component.Networked, component.Images(h.Name)),
+		Needs:     append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name)),
 		Provides:  []plan.Goal{component.Drained(h.Name)},
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
 	}
-	if component.Outdated(in, h) {
+	if transition.Outdated(in, h) {
 		s.Needs = append(s.Needs, component.APIVersionsKnown)
 	}
-	if component.DropsCheckpointsLast(in, h) {
+	if transition.DropsCheckpointsLast(in, h) {
 		s.Needs = append(s.Needs, component.CheckpointsProven)
 	}
 	if h.Name != in.Executor {

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -33,12 +34,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		node := kubeapi.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
-		if component.ChangesRuntime(in, h) {
+		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
-		if component.Drains(in, h) {
+		if transition.Drains(in, h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
-			if component.DropsCheckpointsLast(in, h) {
+			if transition.DropsCheckpointsLast(in, h) {
 				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 			}
 			steps = append(steps, drain(in, h))
@@ -48,7 +49,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: []resource.Resource{node},
 			Needs:     []plan.Goal{component.Kubelet(h.Name), component.Access},
 		}
-		if component.RuntimeUnproven(in, h) {
+		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
 		}
 		if becomesNode(in, h) {

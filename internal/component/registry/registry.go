@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -45,7 +46,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	for _, h := range in.With(v1alpha1.RegistryRole) {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.RegistryHosts,
 			Needs:     []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name)},
-			Provides:  []plan.Goal{component.KeysGoal(in, h)},
+			Provides:  []plan.Goal{keyuse.Goal(in, h)},
 			Resources: resources(in, h, users), Ensures: ensures(c, h)})
 	}
 	return steps, leaving(in)
@@ -78,7 +79,7 @@ func leaving(in component.Context) (list []plan.Finding) {
 func resources(in component.Context, h v1alpha1.Host, users files.File) []resource.Resource {
 	r := in.Cluster.Registry
 	program, _ := component.Program(in.Bundle, distribution)
-	certificate := credential.Certificate{Path: certificatePath, Request: component.Request(in, request(r, h))}
+	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(r, h))}
 	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
 		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
 	// never purged, because the images are user data

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -45,12 +46,12 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 	// The probes test the new runtime, so they say nothing about the host's health before the change.
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
-	if !component.ChangesRuntimeLast(in, h) { // the host's other steps run afterwards and make it healthy
+	if !transition.ChangesRuntimeLast(in, h) { // the host's other steps run afterwards and make it healthy
 		s.Provides, s.Stops = append(s.Provides, component.Images(h.Name)), stoppedWithPods(in, h)
 		return s
 	}
 	s.Restarts = stoppedWithPods(in, h)
-	s.Needs = append(append(s.Needs, component.Settled(in, h)...), component.Images(h.Name), component.APIServer(h.Name),
+	s.Needs = append(append(s.Needs, transition.Settled(in, h)...), component.Images(h.Name), component.APIServer(h.Name),
 		component.Drained(h.Name))
 	s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 	if in.Hosts[h.Name].Kubernetes.Joined && in.Cluster.IsNode(h) {
@@ -83,7 +84,7 @@ func copiesImages(from, to v1alpha1.Runtime) bool {
 func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	from, to := formerRuntime(in, h), in.Cluster.RuntimeOf(h)
 	kubelet, change := in.Hosts[h.Name].Kubernetes.KubeletVersion, from.Name+" will be replaced by "+to.Name
-	if kubelet != "" && semver.MajorMinor(kubelet) != semver.MajorMinor(component.ControlPlaneBundle(in).Kubernetes) {
+	if kubelet != "" && semver.MajorMinor(kubelet) != semver.MajorMinor(transition.ControlPlaneBundle(in).Kubernetes) {
 		return plan.Finding{Host: h.Name, Blocks: true,
 			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
 			Remedy: "Keep runtime.name: " + from.Name +
@@ -106,7 +107,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
 	pods, images := "all Pods on the host restart without a drain", "images that are not in the bundle are pulled again"
-	if component.Drains(in, h) {
+	if transition.Drains(in, h) {
 		pods = "the node is drained, and its remaining Pods restart"
 	}
 	if copiesImages(from, to) {

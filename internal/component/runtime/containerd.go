@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -132,7 +133,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + component.ToolsInPath(in.Bundle) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
+` + hostimage.ToolsInPath(in.Bundle) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify

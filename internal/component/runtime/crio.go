@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -45,7 +46,7 @@ func crioEngine(r v1alpha1.Runtime) engine {
 
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
-	conmon, _ := component.HostImage(in.Bundle, "conmon") // present in every bundle with CRI-O
+	conmon, _ := hostimage.Find(in.Bundle, "conmon") // present in every bundle with CRI-O
 	launcher := files.Link{Path: conmonDir, Target: conmon.Dir() + bundle.LaunchersDir}
 	list := slices.Concat([]resource.Resource{conmon, launcher}, crioDirectories(root), crioCAs(in.Cluster),
 		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -86,7 +87,7 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 // without socket activation.
 func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	known := facts.RuntimeNamed(v1alpha1.Docker)
-	tools, _ := component.HostImage(in.Bundle, "cri-dockerd-tools") // present in every bundle with cri-dockerd
+	tools, _ := hostimage.Find(in.Bundle, "cri-dockerd-tools") // present in every bundle with cri-dockerd
 	list := []resource.Resource{tools, files.Directory{Path: criDockerdRoot, Purge: true}}
 	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
 		list = append(list, file)

@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -19,7 +20,7 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 		Requires:  after,
 		Provides:  []plan.Goal{component.Images(h.Name)},
 	}
-	if !component.Drains(in, h) { // on a drained node the binaries wait for the drain, which needs the images
+	if !transition.Drains(in, h) { // on a drained node the binaries wait for the drain, which needs the images
 		// The binaries share blobs with image layers, so this order transfers them only once.
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}

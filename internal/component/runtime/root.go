@@ -6,13 +6,14 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // rootMoves reports whether containerd's root directory on a host differs from the one in the cluster file.
 func rootMoves(in component.Context, h v1alpha1.Host) bool {
 	root := in.Hosts[h.Name].Kubernetes.RuntimeRoot
-	return in.Runtime(h).Name == v1alpha1.Containerd && !component.ChangesRuntime(in, h) &&
+	return in.Runtime(h).Name == v1alpha1.Containerd && !transition.ChangesRuntime(in, h) &&
 		root != "" && root != in.Cluster.RuntimeOf(h).Root
 }
 

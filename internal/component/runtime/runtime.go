@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -87,7 +88,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: slices.Concat(programs, cniDirectories(), earlierCNI(in, h), e.resources(in, h, pause)),
 			Ensures:   e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
 		}
-		if component.ChangesRuntime(in, h) {
+		if transition.ChangesRuntime(in, h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
 		} else if rootMoves(in, h) {
 			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
@@ -96,12 +97,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// how a reset must stop its Pods.
 		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
 		steps = append(steps, s)
-		if component.RuntimeUnproven(in, h) {
+		if transition.RuntimeUnproven(in, h) {
 			steps = append(steps, proofStep(in, h))
 		}
-		if !component.ChangesRuntime(in, h) {
+		if !transition.ChangesRuntime(in, h) {
 			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
-		} else if component.ChangesRuntimeLast(in, h) { // until then, new Pods start under the old runtime
+		} else if transition.ChangesRuntimeLast(in, h) { // until then, new Pods start under the old runtime
 			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -28,7 +29,7 @@ type daemon struct {
 }
 
 func daemonOf(in component.Context, f facts.Host) daemon {
-	if image, found := component.HostImage(in.Bundle, "chrony"); found {
+	if image, found := hostimage.Find(in.Bundle, "chrony"); found {
 		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift", client, &image}
 	}
 	if f.Packages == "dnf" {

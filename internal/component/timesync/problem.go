@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -35,7 +35,7 @@ func Problems(in Input) []plan.Finding {
 		wrong := skewed(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
-		if follows && !component.HasHostImages(in.Bundle) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
+		if follows && !hostimage.Available(in.Bundle) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
 				Remedy:  "Rebuild the bundle, which then includes chrony for all hosts, or set timeSync.mode: leave"})

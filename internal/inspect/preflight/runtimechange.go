@@ -4,6 +4,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -14,7 +15,7 @@ func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubeapi
 	in := component.Context{Cluster: c, Hosts: hosts}
 	report, host := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, component.Executor(c, hosts)
 	for _, h := range c.Nodes() {
-		if component.ChangesRuntime(in, h) {
+		if transition.ChangesRuntime(in, h) {
 			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime
 		}
 	}

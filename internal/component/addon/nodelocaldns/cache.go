@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -68,7 +69,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStart=` + image.Dir() + `/coredns -conf ` + corefilePath + `
-ExecStop=-+` + component.Nft(in, h.Name) + ` add element ` + table + ` stopping { 53 timeout 2s }
+ExecStop=-+` + hostimage.Nft(in, h.Name) + ` add element ` + table + ` stopping { 53 timeout 2s }
 TimeoutStopSec=10
 Restart=always
 RestartSec=1

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -19,7 +20,7 @@ const (
 // Steps returns the steps for each reachable node, and findings that describe the effect of the change on Pods.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
-	image, found := component.Unpacked(in.Bundle, "coredns", "coredns")
+	image, found := hostimage.Unpacked(in.Bundle, "coredns", "coredns")
 	if address.IsValid() && !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",

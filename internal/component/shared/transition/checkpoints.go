@@ -1,9 +1,10 @@
-package component
+package transition
 
 import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 )
 
@@ -16,7 +17,7 @@ func Managers(c *cluster.Cluster) facts.Managers {
 
 // StaleCheckpoints reports whether a host's kubelet has CPU or memory manager checkpoint files that would keep it from
 // starting with the desired settings.
-func StaleCheckpoints(c Context, h v1alpha1.Host) bool {
+func StaleCheckpoints(c component.Context, h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Checkpoints
 	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, Managers(c.Cluster))) > 0
 }
@@ -25,17 +26,8 @@ func StaleCheckpoints(c Context, h v1alpha1.Host) bool {
 // changes and a drain. They are deleted first instead if the kubelet is down, because it could not evict Pods and the
 // checkpoints may be the cause. They are also deleted first on a node that is still drained for a runtime change,
 // because all other drains wait for that node.
-func DropsCheckpointsLast(c Context, h v1alpha1.Host) bool {
+func DropsCheckpointsLast(c component.Context, h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Joined && c.Cluster.IsNode(h) && steady(c, h) && !k.Checkpoints.Down && StaleCheckpoints(c, h) &&
 		!RuntimeUnproven(c, h)
-}
-
-// CheckpointsUnproven reports whether a node's kubelet is down and has not written a new CPU or memory manager
-// checkpoint since the old one was deleted. This kubelet probably rejects its new settings, and the kubelets on other
-// nodes would too.
-func CheckpointsUnproven(c Context, h v1alpha1.Host) bool {
-	k := c.Hosts[h.Name].Kubernetes
-	return k.Joined && k.Checkpoints.Down && (k.Checkpoints.CPU.Policy == "" || k.Checkpoints.Memory.Policy == "") &&
-		!Drains(c, h)
 }

@@ -1,4 +1,4 @@
-package component
+package keyuse
 
 import (
 	"slices"
@@ -11,30 +11,31 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // Request completes a certificate request with the key algorithm and validity from the cluster file, and with the CA
 // that signs at the current stage of a CA rotation.
-func Request(c Context, r pki.Request) pki.Request {
+func Request(c component.Context, r pki.Request) pki.Request {
 	k := c.Keys.OfCA(r.CA)
 	r.Algorithm, r.Validity = pki.Algorithm(c.Cluster.Certificates.Algorithm), c.Cluster.CertificateValidity()
 	r.Trust, r.Chain = k.Trust(), k.LeafChain()
 	return r
 }
 
-// KeysGoal returns the goal to which a host's steps contribute when they switch the host's components to the keys of
+// Goal returns the goal to which a host's steps contribute when they switch the host's components to the keys of
 // the current key rotation stage.
-func KeysGoal(c Context, h v1alpha1.Host) plan.Goal {
+func Goal(c component.Context, h v1alpha1.Host) plan.Goal {
 	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
-		return KeysOnWorkers
+		return component.KeysOnWorkers
 	}
-	return KeysInUse
+	return component.KeysInUse
 }
 
-// MarkKeys annotates a Pod with markers for the keys that it reads only at startup (see rotation.State). A key rotation
+// Mark annotates a Pod with markers for the keys that it reads only at startup (see rotation.State). A key rotation
 // changes the markers, which restarts the Pod.
-func MarkKeys(pod *corev1.Pod, marks ...string) {
+func Mark(pod *corev1.Pod, marks ...string) {
 	if marks = slices.DeleteFunc(marks, func(m string) bool { return m == "" }); len(marks) > 0 {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, facts.KeysAnnotation, strings.Join(marks, ", "))
 	}

@@ -1,4 +1,4 @@
-package component
+package transition
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 )
 
 func TestStopsAPIServer(t *testing.T) {
@@ -21,7 +22,7 @@ func TestStopsAPIServer(t *testing.T) {
 	leaver := func(name string, f *facts.Host) facts.Leaver {
 		return facts.Leaver{InventoryHost: facts.InventoryHost{Name: name}, Host: f}
 	}
-	c := Context{
+	c := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{"cp1": plane, "w1": plane},
 		Leaving: []facts.Leaver{leaver("cp8", &plane), leaver("cp9", nil), leaver("w9", &facts.Host{})},
 	}

@@ -1,10 +1,11 @@
-package component
+package hostimage
 
 import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -12,9 +13,9 @@ import (
 // as nft and iptables.
 const Tools = "tools"
 
-// HostImage returns the named host image, which is an image in the bundle that hosts run without a container runtime.
+// Find returns the named host image, which is an image in the bundle that hosts run without a container runtime.
 // Older bundles have none, and provide the same binaries as Debian 12 packages.
-func HostImage(b *bundle.Bundle, name string) (image files.HostImage, found bool) {
+func Find(b *bundle.Bundle, name string) (image files.HostImage, found bool) {
 	return Unpacked(b, bundle.HostImagePrefix+name, name)
 }
 
@@ -35,16 +36,16 @@ func Unpacked(b *bundle.Bundle, inBundle, name string) (image files.HostImage, f
 	return image, true
 }
 
-// HasHostImages reports whether the bundle has images that hosts unpack and run without a container runtime.
-func HasHostImages(b *bundle.Bundle) bool {
-	_, found := HostImage(b, Tools)
+// Available reports whether the bundle has images that hosts unpack and run without a container runtime.
+func Available(b *bundle.Bundle) bool {
+	_, found := Find(b, Tools)
 	return found
 }
 
 // ToolsInPath returns the systemd directive that adds the bundled tools, such as nft, to PATH after the host's own
 // binaries. It returns "" if the bundle has no such tools.
 func ToolsInPath(b *bundle.Bundle) string {
-	if !HasHostImages(b) {
+	if !Available(b) {
 		return ""
 	}
 	return "Environment=PATH=" + facts.SystemPath + ":" + facts.ToolsDir + "\n"
@@ -52,8 +53,8 @@ func ToolsInPath(b *bundle.Bundle) string {
 
 // Nft returns the path of nft on a host. It prefers the host's own binary to the bundled one, because an older nft may
 // fail on rules that a newer nft wrote.
-func Nft(c Context, host string) string {
-	if HasHostImages(c.Bundle) && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
+func Nft(c component.Context, host string) string {
+	if Available(c.Bundle) && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
 		return facts.ToolsDir + "/nft"
 	}
 	return facts.Nft
