@@ -34,7 +34,7 @@ var (
 	// StaticPods means that the host's kubelet is ready to run static Pods. The kubelet component provides this goal,
 	// unless the running kubelet already manages those Pods.
 	StaticPods = onHost("kubelet for static Pods")
-	// Drained means that the host's node is drained. The node component provides this goal if Context.Drains is true.
+	// Drained means that the host's node is drained. The node component provides this goal if transition.Drains is true.
 	Drained = onHost("drained node")
 	// Kubelet means that the host's kubelet is configured and healthy. The kubelet component provides this goal.
 	Kubelet = onHost("kubelet")
@@ -65,7 +65,7 @@ var (
 	// component provides this goal, except in a round that advances a key rotation to its next stage.
 	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
 	// KeysInUse means that the keys of the current key rotation stage are in use. Every component that reads keys
-	// provides this goal (see Context.KeysInUse).
+	// provides this goal (see keyuse.Goal).
 	KeysInUse = plan.Goal{Name: "keys of this stage in use"}
 	// KeysOnWorkers means that most workers use the keys of the current key rotation stage. During an urgent rotation,
 	// workers provide this goal instead of KeysInUse.

@@ -91,7 +91,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				defaultDirectory(),
 				files.OwnProgram{Path: program},
 				credential.Certificate{Path: client,
-					Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
+					Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup",
+						Client: true})},
 				file,
 			}}
 		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key

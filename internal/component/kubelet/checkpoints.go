@@ -23,10 +23,12 @@ func checkpointsUnproven(c component.Context, h v1alpha1.Host) bool {
 // under the new configuration. With the static CPU policy a checkpoint can become stale during the run: a Pod evicted
 // from another node may land here and get a CPU that is about to be reserved.
 func checkpoints(in component.Context, h v1alpha1.Host, config files.File) []resource.Resource {
-	if !transition.StaleCheckpoints(in, h) && in.Hosts[h.Name].Kubernetes.Checkpoints.CPU.Policy != checkpoint.StaticCPUs {
+	static := in.Hosts[h.Name].Kubernetes.Checkpoints.CPU.Policy == checkpoint.StaticCPUs
+	if !transition.StaleCheckpoints(in, h) && !static {
 		return nil
 	}
-	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: transition.Managers(in.Cluster), EndFirst: endFirst(in, h)}}
+	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: transition.Managers(in.Cluster),
+		EndFirst: endFirst(in, h)}}
 }
 
 // checkpointFindings returns a warning about the effect of stale checkpoints on a node.

@@ -255,8 +255,9 @@ kubelet:
 		if err := errors.Join(err, yaml.Unmarshal([]byte(text), &fields)); err != nil {
 			t.Fatal(err)
 		}
-		if got := checkpoint.ManagersOf(fields); got != transition.Managers(in.Cluster) || (got.ReservedCount == 2) != (more != "") {
-			t.Errorf("the configuration has %+v; want %+v", got, transition.Managers(in.Cluster))
+		want := transition.Managers(in.Cluster)
+		if got := checkpoint.ManagersOf(fields); got != want || (got.ReservedCount == 2) != (more != "") {
+			t.Errorf("the configuration has %+v; want %+v", got, want)
 		}
 	}
 }

@@ -51,8 +51,8 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		return s
 	}
 	s.Restarts = stoppedWithPods(in, h)
-	s.Needs = append(append(s.Needs, transition.Settled(in, h)...), component.Images(h.Name), component.APIServer(h.Name),
-		component.Drained(h.Name))
+	s.Needs = append(append(s.Needs, transition.Settled(in, h)...), component.Images(h.Name),
+		component.APIServer(h.Name), component.Drained(h.Name))
 	s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 	if in.Hosts[h.Name].Kubernetes.Joined && in.Cluster.IsNode(h) {
 		s.Restores = append(s.Restores, criticalPods(in, h))

@@ -1,3 +1,4 @@
+// Package hostimage looks up the images in a bundle that hosts unpack and run without a container runtime.
 package hostimage
 
 import (

@@ -1,3 +1,4 @@
+// Package keyuse lets components that use certificates and keys follow the stages of a key rotation.
 package keyuse
 
 import (

@@ -51,7 +51,8 @@ func Drains(c component.Context, h v1alpha1.Host) bool {
 // API server or etcd member in another disruption group is still to be restarted, because each group limits only the
 // disruptions of its own hosts.
 func Settled(c component.Context, h v1alpha1.Host) []plan.Goal {
-	list, carriers := []plan.Goal{component.Upgraded, component.RuntimesProven, component.Writable}, c.Cluster.With(v1alpha1.ControlPlane)
+	list := []plan.Goal{component.Upgraded, component.RuntimesProven, component.Writable}
+	carriers := c.Cluster.With(v1alpha1.ControlPlane)
 	for _, e := range c.Cluster.EtcdClusters() {
 		for _, m := range e.Hosts {
 			list = append(list, component.Member(e, m.Name))
@@ -61,7 +62,8 @@ func Settled(c component.Context, h v1alpha1.Host) []plan.Goal {
 	order := []string{cluster.ControlPlanes, cluster.EtcdHosts, cluster.Balancers, cluster.Workers}
 	earlier := order[:slices.Index(order, cluster.GroupOf(h))]
 	for _, m := range carriers {
-		if g := component.PodsRestarted(m.Name); slices.Contains(earlier, cluster.GroupOf(m)) && !slices.Contains(list, g) {
+		g := component.PodsRestarted(m.Name)
+		if slices.Contains(earlier, cluster.GroupOf(m)) && !slices.Contains(list, g) {
 			list = append(list, g)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 // ControlPlaneBundle returns the bundle that provides the control plane binaries.
 func ControlPlaneBundle(c component.Context) *bundle.Bundle { return cmp.Or(c.Ahead, c.Bundle) }
 
-// EmulatedVersion returns the minor version that the control plane binaries must emulate, such as "1.36", or "" if they run as
-// their own version.
+// EmulatedVersion returns the minor version that the control plane binaries must emulate, such as "1.36", or "" if they
+// run as their own version.
 func EmulatedVersion(c component.Context) string {
 	if c.Ahead == nil {
 		return ""
