@@ -39,6 +39,7 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 				return err
 			}
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
+			o.Agent = embeddedAgent(c.Context())
 			line, start := newStatusLine(c.ErrOrStderr()), time.Now()
 			o.Status = func(s pull.Status) {
 				line.set(func() string { return "downloaded " + size(s.Received()) })

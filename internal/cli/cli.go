@@ -15,7 +15,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
-	"github.com/kubewright/kubewright/internal/bundle/own"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/machines"
 )
@@ -46,13 +45,9 @@ func (e usageError) Unwrap() error { return e.error }
 type Components func(b *bundle.Bundle) all.Components
 
 // Main runs the command line and returns the exit code. The first interrupt stops the command gracefully, and a second
-// one stops it immediately. The components argument is all.Standard, except in tests.
-func Main(args []string, components Components) int {
-	// Bundles from "bundle pull" install this binary under the names of Kubewright's helper programs.
-	if main := own.Main(os.Args[0]); main != nil {
-		main()
-		return 0
-	}
+// one stops it immediately. The components argument is all.Standard, except in tests. The agent argument is the content
+// of the executable to run on hosts; if it is empty, the running program is uploaded instead.
+func Main(args []string, components Components, agent string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
@@ -67,7 +62,7 @@ func Main(args []string, components Components) int {
 
 	root := newRoot(components)
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := root.ExecuteContext(context.WithValue(ctx, embeddedAgentKey{}, agent))
 	if err == nil {
 		return 0
 	}
@@ -135,10 +130,8 @@ Exit codes:
 		return c.Help()
 	}
 	root.SetFlagErrorFunc(explainFlags)
-	root.AddCommand(newHostRenewal(), newHostRegistry())
-	root.AddCommand(newAgent(), newApply(components), newBackup(components), newBundle(), newCheck(components),
-		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newHostBackup(), newInit(),
-		newImport(),
+	root.AddCommand(newApply(components), newBackup(components), newBundle(), newCheck(components),
+		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newInit(), newImport(),
 		newJoinCommand(components), newKubeconfig(components), newLogs(components), newMachines(),
 		newNetwork(components), newNode(components), newPlan(components), newRecoverConfig(), newReset(components),
 		newRestore(components), newRuns(), newSchema(), newSize(), newStatus(components), newSupportBundle(components),

@@ -242,7 +242,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		}
 	}
 	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
-	binary, err := agent.OpenBinary("")
+	binary, err := openAgent(c.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -92,7 +92,7 @@ func TestExitCodes(t *testing.T) {
 		"machines limit m1 fast":      exitUsage,
 		"machines list --output":      exitUsage,
 	} {
-		if got := Main(strings.Fields(args), nil); got != want {
+		if got := Main(strings.Fields(args), nil, ""); got != want {
 			t.Errorf("kubewright %s exits with %d, want %d", args, got, want)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/host/command"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -153,6 +154,9 @@ func TestReleasedInterfaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(b)) {
+			if name == "commands" && command.Handles(strings.Fields(line)) {
+				continue // runs on hosts; internal/host/command tests its released command lines
+			}
 			if line = strings.TrimSpace(line); !slices.Contains(has, line) {
 				t.Errorf("%s: %q was released but no longer exists", name, line)
 			}

@@ -251,6 +251,9 @@ func TestApply(t *testing.T) {
 	if got := o.on(t, "m1", "ls /var/lib/kubewright"); got != "agent" {
 		t.Errorf("plan left %q on the host, want only the agent", got)
 	}
+	if got := o.on(t, "m1", "ls /var/lib/kubewright/agent"); got != must(t, "sha256sum", agentFile)[:64] {
+		t.Errorf("the host has the binary %q, which is not the embedded agent", got)
+	}
 	if r := o.run(t, "apply"); r.code != 2 || !strings.Contains(r.stderr, "--yes") {
 		t.Errorf("apply without a terminal or --yes exited with %d:\n%s", r.code, r.stderr)
 	}

@@ -77,13 +77,16 @@ func buildQuick(t testing.TB) string {
 	return filepath.Join(dir, "kubewright-quick")
 }
 
-// buildAgent builds the agent that the tag "embedagent" embeds, and returns its absolute path.
+// agentFile is the agent that the tag "embedagent" embeds.
+const agentFile = "../../cmd/kubewright/embedded/agent.bin"
+
+// buildAgent builds agentFile, and returns its absolute path.
 func buildAgent(t testing.TB) string {
 	t.Helper()
 	if err := runMake("agent"); err != nil {
 		t.Fatal(err)
 	}
-	path, err := filepath.Abs("../../cmd/kubewright/embedded/agent.bin")
+	path, err := filepath.Abs(agentFile)
 	if err != nil {
 		t.Fatal(err)
 	}
