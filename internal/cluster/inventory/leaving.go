@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -29,29 +28,6 @@ func NotInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 		return staying[h.Machine] != "" || slices.Contains(forget, name)
 	})
 	return known
-}
-
-// Merged merges the host lists (inventories) stored on the hosts into one map by host name. Session.Facts has
-// already removed the untrusted inventories.
-func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
-	known := map[string]facts.InventoryHost{}
-	for _, name := range slices.Sorted(maps.Keys(hosts)) {
-		if hosts[name].Inventory == nil {
-			continue
-		}
-		for _, h := range hosts[name].Inventory.Hosts {
-			if old, ok := known[h.Name]; !ok || old.Machine == "" || old.Left && !h.Left {
-				known[h.Name] = h
-			}
-		}
-	}
-	return known
-}
-
-// Host returns the connection settings of a host in the inventory.
-func Host(h facts.InventoryHost) v1alpha1.Host {
-	return v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{Port: h.Port, User: h.User,
-		Bastion: h.Bastion, Key: h.Key}}
 }
 
 // removalConditions returns a completion condition for every step that removes the host from the cluster. All

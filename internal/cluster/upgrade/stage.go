@@ -18,25 +18,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// MaxKubeletSkew is the number of minor versions that a kubelet may be older than an API server
-// (https://kubernetes.io/releases/version-skew-policy/).
-const MaxKubeletSkew = 3
-
-func Minor(version string) int {
-	n := 0
-	_, _ = fmt.Sscanf(semver.MajorMinor(version), "v1.%d", &n)
-	return n
-}
-
-// Tag returns the tag of an image, or "" if it has none.
-func Tag(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if i := strings.LastIndex(image, ":"); i > strings.LastIndex(image, "/") {
-		return image[i+1:]
-	}
-	return ""
-}
-
 // State holds the desired and observed state from which the stage of an upgrade follows.
 type State struct {
 	Cluster *cluster.Cluster
@@ -280,9 +261,6 @@ func (w State) newerEtcd(b *bundle.Bundle) string {
 	}
 	return ""
 }
-
-// etcdVersion returns the minor version of an etcd image, such as "v3.7" for registry.k8s.io/etcd:3.7.4-0.
-func etcdVersion(image string) string { return semver.MajorMinor("v" + Tag(image)) }
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.

@@ -1,109 +1,20 @@
 package alltest
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
-	client "github.com/kubewright/kubewright/internal/client/etcd"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/cluster/keyring"
-	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/resource/checkpoint"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
 const StaticPolicy = "kubelet: {kubeReserved: {cpu: 500m}, config: {cpuManagerPolicy: static}}\n"
-
-// DefaultCheckpoints returns the checkpoints of a kubelet with default resource manager settings.
-func DefaultCheckpoints() facts.Checkpoints {
-	return facts.Checkpoints{CPU: facts.Checkpoint{Policy: "none"}, Memory: facts.Checkpoint{Policy: "None"},
-		Configured: checkpoint.ManagersOf()}
-}
-
-// EventsOn gives each listed host a running member of the etcd for Events, and configures the API servers to use that
-// etcd.
-func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
-	var members []facts.EtcdMember
-	for _, name := range slices.Sorted(maps.Keys(addresses)) {
-		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
-			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
-	}
-	for name, k := range is {
-		k.Manifests, k.Settings = maps.Clone(k.Manifests), maps.Clone(k.Settings)
-		if k.API {
-			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
-		}
-		if _, carries := addresses[name]; carries {
-			k.EventsFormed = true
-			k.Events = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-" + name, Quorum: true,
-				Members: members}
-			if k.Manifests == nil {
-				k.Manifests = map[string]string{}
-			}
-			k.Manifests["etcd-events.yaml"] = "registry.k8s.io/etcd:3.7.3-0"
-		}
-		is[name] = k
-	}
-}
-
-// ExternalEtcdFile returns a cluster file with two control planes, a worker and an external etcd. It also writes the
-// etcd credentials that the file refers to.
-func ExternalEtcdFile(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	ca, err := pki.NewCA("ours", pki.ECDSAP256, time.Hour, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := pki.NewKey(pki.ECDSAP256)
-	if err != nil {
-		t.Fatal(err)
-	}
-	request, err := pki.NewRequest(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate, err := pki.Sign(ca, pki.Request{CommonName: "api", Client: true, Algorithm: pki.ECDSAP256,
-		Validity: time.Hour}, request, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, content := range map[string][]byte{"ca.crt": ca.Certificate, "client.crt": certificate,
-		"client.key": key} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
-		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" + clustertest.WorkerFile +
-		strings.ReplaceAll(
-			"etcd: {external: {endpoints: ['https://10.0.0.41:2379', 'https://10.0.0.42:2379'], ca: DIR/ca.crt, "+
-				"certificate: DIR/client.crt, key: DIR/client.key}}\n", "DIR", dir)
-}
-
-// FreshKeys returns new key files for a cluster, by path.
-func FreshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
-	t.Helper()
-	keys, err := keyring.Generate(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return keys
-}
 
 // Recorded is a cluster whose step order is recorded in testdata/order.
 type Recorded struct {
@@ -259,75 +170,5 @@ func Topologies(t *testing.T) map[string]Recorded {
 			Is: minor("v1.37.1", "1.36")},
 		"running, upgrade with dedicated etcd": {File: clustertest.DedicatedEtcdFile + "kubernetesVersion: v1.37.1\n",
 			Is: running(olderServes, apart)},
-	}
-}
-
-// Rotating returns the keys with all of them at the given rotation stage.
-func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
-	keys.Shared, keys.Certificates = maps.Clone(keys.Shared), maps.Clone(keys.Certificates)
-	keys.Urgent = true
-	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
-	for _, name := range rotation.Names() {
-		keys.State.Former[name.Path()] = []string{"sha256:old"}
-		keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
-			Since: map[rotation.Stage]time.Time{}}
-		if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
-			keys.Moves = append(keys.Moves, m)
-		}
-	}
-	return keys
-}
-
-// RunningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.
-func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
-	t.Helper()
-	keys := FreshKeys(t, clustertest.RingCluster(t, ""))
-	plane = clustertest.FactsWithKeys(keys).Kubernetes
-	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
-	plane.Etcd = facts.Etcd{Data: true, Log: true,
-		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
-	worker = clustertest.FactsWithKeys(map[string][]byte{credential.CACertificatePath("ca"): keys[credential.CACertificatePath("ca")]}).Kubernetes
-	worker.Joined = true
-	return plane, worker
-}
-
-// InputFor returns the Input for a cluster file, using a callback to set up the facts of each host.
-func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
-	t.Helper()
-	c := clustertest.LoadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
-	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
-	for i, h := range c.Hosts {
-		c.Hosts[i].InternalAddresses = []string{h.Address}
-		f := clustertest.Debian(h)
-		is(h.Name, &f)
-		w.Hosts[h.Name] = f
-	}
-	w.External = etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
-	w.External.Found = map[string]etcd.ExternalFound{}
-	for _, url := range c.Etcd.External.Endpoints {
-		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
-			client.Server{URL: url, Cluster: "c1"})}
-	}
-	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	return w
-}
-
-// WithEtcdMembers gives each listed host a running etcd member at the given address.
-func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
-	var members []facts.EtcdMember
-	for _, name := range slices.Sorted(maps.Keys(addresses)) {
-		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
-			PeerURLs: []string{"https://" + addresses[name] + ":2380"}})
-	}
-	for name := range addresses {
-		k := is[name]
-		k.Formed = true
-		k.Etcd = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-e1", Quorum: true, Members: members}
-		serves := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
-		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}
-		if k.API {
-			k.Manifests["kube-apiserver.yaml"] = serves
-		}
-		is[name] = k
 	}
 }

@@ -1,0 +1,78 @@
+package alltest
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+// RunningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.
+func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
+	t.Helper()
+	keys := FreshKeys(t, clustertest.RingCluster(t, ""))
+	plane = clustertest.FactsWithKeys(keys).Kubernetes
+	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
+	plane.Etcd = facts.Etcd{Data: true, Log: true,
+		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
+	worker = clustertest.FactsWithKeys(map[string][]byte{credential.CACertificatePath("ca"): keys[credential.CACertificatePath("ca")]}).Kubernetes
+	worker.Joined = true
+	return plane, worker
+}
+
+// WithEtcdMembers gives each listed host a running etcd member at the given address.
+func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
+	var members []facts.EtcdMember
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
+			PeerURLs: []string{"https://" + addresses[name] + ":2380"}})
+	}
+	for name := range addresses {
+		k := is[name]
+		k.Formed = true
+		k.Etcd = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-e1", Quorum: true, Members: members}
+		serves := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
+		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}
+		if k.API {
+			k.Manifests["kube-apiserver.yaml"] = serves
+		}
+		is[name] = k
+	}
+}
+
+// EventsOn gives each listed host a running member of the etcd for Events, and configures the API servers to use that
+// etcd.
+func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
+	var members []facts.EtcdMember
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
+			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
+	}
+	for name, k := range is {
+		k.Manifests, k.Settings = maps.Clone(k.Manifests), maps.Clone(k.Settings)
+		if k.API {
+			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
+		}
+		if _, carries := addresses[name]; carries {
+			k.EventsFormed = true
+			k.Events = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-" + name, Quorum: true,
+				Members: members}
+			if k.Manifests == nil {
+				k.Manifests = map[string]string{}
+			}
+			k.Manifests["etcd-events.yaml"] = "registry.k8s.io/etcd:3.7.3-0"
+		}
+		is[name] = k
+	}
+}
+
+// DefaultCheckpoints returns the checkpoints of a kubelet with default resource manager settings.
+func DefaultCheckpoints() facts.Checkpoints {
+	return facts.Checkpoints{CPU: facts.Checkpoint{Policy: "none"}, Memory: facts.Checkpoint{Policy: "None"},
+		Configured: checkpoint.ManagersOf()}
+}

@@ -1,0 +1,73 @@
+package alltest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	client "github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+)
+
+// InputFor returns the Input for a cluster file, using a callback to set up the facts of each host.
+func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
+	t.Helper()
+	c := clustertest.LoadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
+	for i, h := range c.Hosts {
+		c.Hosts[i].InternalAddresses = []string{h.Address}
+		f := clustertest.Debian(h)
+		is(h.Name, &f)
+		w.Hosts[h.Name] = f
+	}
+	w.External = etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
+	w.External.Found = map[string]etcd.ExternalFound{}
+	for _, url := range c.Etcd.External.Endpoints {
+		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
+			client.Server{URL: url, Cluster: "c1"})}
+	}
+	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
+	return w
+}
+
+// ExternalEtcdFile returns a cluster file with two control planes, a worker and an external etcd. It also writes the
+// etcd credentials that the file refers to.
+func ExternalEtcdFile(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	ca, err := pki.NewCA("ours", pki.ECDSAP256, time.Hour, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := pki.NewKey(pki.ECDSAP256)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request, err := pki.NewRequest(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := pki.Sign(ca, pki.Request{CommonName: "api", Client: true, Algorithm: pki.ECDSAP256,
+		Validity: time.Hour}, request, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string][]byte{"ca.crt": ca.Certificate, "client.crt": certificate,
+		"client.key": key} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
+		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" + clustertest.WorkerFile +
+		strings.ReplaceAll(
+			"etcd: {external: {endpoints: ['https://10.0.0.41:2379', 'https://10.0.0.42:2379'], ca: DIR/ca.crt, "+
+				"certificate: DIR/client.crt, key: DIR/client.key}}\n", "DIR", dir)
+}

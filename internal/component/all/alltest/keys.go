@@ -1,0 +1,37 @@
+package alltest
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+)
+
+// FreshKeys returns new key files for a cluster, by path.
+func FreshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
+	t.Helper()
+	keys, err := keyring.Generate(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
+// Rotating returns the keys with all of them at the given rotation stage.
+func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
+	keys.Shared, keys.Certificates = maps.Clone(keys.Shared), maps.Clone(keys.Certificates)
+	keys.Urgent = true
+	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
+	for _, name := range rotation.Names() {
+		keys.State.Former[name.Path()] = []string{"sha256:old"}
+		keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
+			Since: map[rotation.Stage]time.Time{}}
+		if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
+			keys.Moves = append(keys.Moves, m)
+		}
+	}
+	return keys
+}
