@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// Everything returns a bundle with everything that a cluster needs.
+// Everything returns a bundle of Kubernetes v1.37.1 with everything that a cluster needs.
 func Everything() *bundle.Bundle { return EverythingOf("v1.37.1") }
 
 // EverythingOf returns a complete test bundle for the given Kubernetes version.

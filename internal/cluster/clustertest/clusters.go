@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
+// LoadCluster returns the cluster that the text of a cluster file describes.
 func LoadCluster(t *testing.T, file string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
@@ -39,6 +40,7 @@ hosts:
 	return &cluster.Cluster{Cluster: spec}
 }
 
+// RingFile is a cluster file with three control planes and two workers. It ends with the list of hosts.
 const RingFile = `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: test
@@ -50,22 +52,14 @@ hosts:
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 `
 
+// RingCluster returns the cluster of RingFile with the given text appended.
 func RingCluster(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
-	spec, err := v1alpha1.Parse("cluster.yaml", []byte(RingFile+more))
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.Load(t.Context(), spec, ".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	return LoadCluster(t, RingFile+more)
 }
 
-// Cluster files with hosts that run static Pods but have no Node object: dedicated etcd hosts and standalone control
-// planes.
-
+// Parts of cluster files, which follow the line "hosts:". DedicatedEtcdFile and StandaloneFile have hosts that run
+// static Pods but have no Node object.
 const (
 	PlanesFile = "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
 		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" +

@@ -14,6 +14,7 @@ import (
 // Machines holds the files that control planes share, by host and path.
 type Machines map[string]map[string][]byte
 
+// Fetch returns the files of a host, or an error if the host is not in the map.
 func (m Machines) Fetch(_ context.Context, host string) (map[string][]byte, error) {
 	if m[host] == nil {
 		return nil, errors.New(host + " is gone")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -20,7 +21,8 @@ func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
 	plane.Etcd = facts.Etcd{Data: true, Log: true,
 		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
-	worker = clustertest.FactsWithKeys(map[string][]byte{credential.CACertificatePath("ca"): keys[credential.CACertificatePath("ca")]}).Kubernetes
+	ca := credential.CACertificatePath(pki.Kubernetes)
+	worker = clustertest.FactsWithKeys(map[string][]byte{ca: keys[ca]}).Kubernetes
 	worker.Joined = true
 	return plane, worker
 }

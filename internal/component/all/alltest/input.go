@@ -16,7 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 )
 
-// InputFor returns the Input for a cluster file, using a callback to set up the facts of each host.
+// InputFor returns the Input for a cluster file, using a callback to set up the facts of each host. The file
+// begins after the line "hosts:". Input.Keys reflects the facts as the callback left them, not later changes.
 func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
 	t.Helper()
 	c := clustertest.LoadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)

@@ -14,18 +14,22 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 )
 
+// StaticPolicy is the part of a cluster file that selects the kubelet's static CPU manager policy.
 const StaticPolicy = "kubelet: {kubeReserved: {cpu: 500m}, config: {cpuManagerPolicy: static}}\n"
 
-// Recorded is a cluster whose step order is recorded in testdata/order.
+// Recorded is a cluster whose step order is recorded in ../testdata/order.
 type Recorded struct {
 	// Stage is the key rotation stage that all keys are in; the old keys are marked as distrusted. It is empty if there
 	// is no rotation.
-	Stage   rotation.Stage
-	File    string
+	Stage rotation.Stage
+	// File is the part of the cluster file that follows the line "hosts:".
+	File string
+	// Is holds the Kubernetes facts by host name. Other hosts are fresh machines.
 	Is      map[string]facts.Kubernetes
 	leaving []facts.Leaver
 }
 
+// Input returns the input of the components for the cluster, with bundles of two minor versions.
 func (r Recorded) Input(t *testing.T) all.Input {
 	t.Helper()
 	w := InputFor(t, r.File, func(name string, f *facts.Host) {
@@ -42,7 +46,7 @@ func (r Recorded) Input(t *testing.T) all.Input {
 	return w
 }
 
-// Topologies returns, by name, all test clusters whose step order is recorded in testdata/order.
+// Topologies returns, by name, all test clusters whose step order is recorded in ../testdata/order.
 func Topologies(t *testing.T) map[string]Recorded {
 	t.Helper()
 	plane, worker := RunningHosts(t)
@@ -64,7 +68,8 @@ func Topologies(t *testing.T) map[string]Recorded {
 		return facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{role}},
 			Host: &facts.Host{Kubernetes: k}}
 	}
-	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile +
+		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	events := running(plane, beside)
 	EventsOn(events, map[string]string{"cp1": "10.0.0.11"})
 	alone := plane // a control plane without a Node object
@@ -151,7 +156,8 @@ func Topologies(t *testing.T) map[string]Recorded {
 		"running, a control plane becomes a worker": {File: strings.Replace(threeAndTwo,
 			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, Is: running(plane, beside)},
 		"running, etcd moves to dedicated hosts": {File: clustertest.DedicatedEtcdFile, Is: running(plane, beside)},
-		"running, etcd for events is added": {File: clustertest.DedicatedEtcdFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n",
+		"running, etcd for events is added": {File: clustertest.DedicatedEtcdFile +
+			"etcd: {events: {hosts: [e1, e2, e3]}}\n",
 			Is: running(serves, apart)},
 		"running, etcd for events moves": {File: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
 			Is: events},
