@@ -13,11 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Names of the steps that this package adds.
-const (
-	IdentityStep  = "identity"
-	inventoryStep = "inventory"
-)
+// IdentityStep is the name of the step that writes the cluster ID to a host.
+const IdentityStep = "identity"
 
 // Identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
 // The last argument is the ID to use for a new cluster.

@@ -16,8 +16,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Merged merges the host lists (inventories) stored on the hosts into one map by host name. Session.Facts has
-// already removed the untrusted inventories.
+// inventoryStep is the name of the step that writes the inventory to a control plane.
+const inventoryStep = "inventory"
+
+// Merged merges the host lists (inventories) stored on the hosts into one map by host name. The facts must have
+// passed through CredibleFacts, which removes the untrusted inventories.
 func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	known := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {

@@ -20,6 +20,7 @@ type MachineIDs struct {
 	owners  map[string][]string            // names in the inventory, by machine ID
 }
 
+// NewMachineIDs indexes the inventory that the hosts store.
 func NewMachineIDs(c *cluster.Cluster, hosts map[string]facts.Host) MachineIDs {
 	m := MachineIDs{cluster: c, hosts: hosts, known: Merged(hosts), owners: map[string][]string{}}
 	for name, h := range m.known {

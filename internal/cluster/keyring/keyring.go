@@ -57,6 +57,7 @@ type Keys struct {
 // ReplacesExpiredCA reports whether the next rotation replaces an expired CA.
 func (k Keys) ReplacesExpiredCA() bool { return len(k.Moves) > 0 && k.Moves[0].Expired }
 
+// New returns an empty keyring, which calls fetch to read the shared files of a control plane, by path.
 func New(fetch func(ctx context.Context, host string) (map[string][]byte, error)) *Keyring {
 	return &Keyring{fetch: fetch, record: &recordKeeper{fetch: fetch}, files: map[string][]byte{}}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// Current returns the keys that the hosts have.
+// Current returns the keys that the hosts have, or generated ones for a new cluster.
 func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
 	keys, findings := k.observe(c, hosts)
 	keys.Findings = findings
@@ -86,21 +86,22 @@ func (k *Keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 			continue
 		}
 		trusted := inventory.CoreHostHasCA(c, hosts, name)
-		if content == "" || !trusted && (k.backupFiles[credential.CAKeyPath(name)] != nil || k.fresh[credential.CAKeyPath(name)] != nil) {
+		keyPath := credential.CAKeyPath(name)
+		hasKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
+		if content == "" || !trusted && hasKey {
 			lacking = append(lacking, credential.CACertificatePath(name))
 			continue
 		}
 		keys.Certificates[name] = content
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
 			if hosts[h].Kubernetes.CAs[name].Key {
-				k.at[credential.CAKeyPath(name)] = append(k.at[credential.CAKeyPath(name)], h)
+				k.at[keyPath] = append(k.at[keyPath], h)
 			}
 		}
-		if len(k.at[credential.CAKeyPath(name)]) == 0 && k.fresh[credential.CAKeyPath(name)] == nil && k.backupFiles[credential.CAKeyPath(name)] == nil {
+		if len(k.at[keyPath]) == 0 && !hasKey {
 			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
-				Remedy: "Bring the unreachable control planes back, or restore " + credential.CAKeyPath(name) +
-					" from your own copy"})
+				Remedy: "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 		}
 	}
 	needsBackupKey := false

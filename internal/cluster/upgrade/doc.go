@@ -1,3 +1,3 @@
-// Package upgrade derives the stage of a Kubernetes upgrade from the facts of the hosts, and reports what the upgrade
-// will run into. It does no I/O.
+// Package upgrade derives the stage of a Kubernetes upgrade from the facts of the hosts, and reports problems
+// before the upgrade starts. It does no I/O.
 package upgrade

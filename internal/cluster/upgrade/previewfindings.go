@@ -17,6 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
+// MinImageFree is the share of the image file system below which the kubelet evicts Pods by default.
+const MinImageFree = 0.15
+
 // Findings returns the pre-upgrade warnings derived from the hosts' reports, in the order of the cluster file.
 func (v Preview) Findings() []plan.Finding {
 	var list []plan.Finding
@@ -135,6 +138,3 @@ func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Find
 	}
 	return problems
 }
-
-// MinImageFree is the share of the image file system below which the kubelet evicts Pods by default.
-const MinImageFree = 0.15

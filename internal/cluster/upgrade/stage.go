@@ -29,11 +29,11 @@ type State struct {
 	Restoring bool
 }
 
-// stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
+// Stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
 // newer binaries but emulate the older version, so the upgrade can still be rolled back. Once all of them do, the
 // second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
 // etcd members.
-type stage struct {
+type Stage struct {
 	// Bundle is the release bundle of the Kubernetes version that the cluster runs in this upgrade stage.
 	Bundle *bundle.Bundle
 	// Ahead is the newer release bundle, which provides the control plane binaries while they emulate the older
@@ -44,19 +44,19 @@ type stage struct {
 	Previous *bundle.Bundle
 }
 
-// server describes the API server that is currently configured on a control plane.
-type server struct {
+// Server describes the API server that is currently configured on a control plane.
+type Server struct {
 	Host, Version  string // version of the binary, such as "v1.37.3"
 	EffectiveMinor int    // the minor version that the API server emulates, or else that of its binary
 	unchanged      time.Duration
 }
 
 // Servers returns the API servers of a running cluster, in the order of the cluster file.
-func (w State) Servers() []server {
-	var list []server
+func (w State) Servers() []Server {
+	var list []Server
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		f := w.Hosts[h.Name]
-		s := server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
+		s := Server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
 		if s.Version == "" || !inventory.Bootstrapped(w.Hosts) {
 			continue
 		}
@@ -71,10 +71,10 @@ func (w State) Servers() []server {
 }
 
 // Stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
-func (w State) Stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
-	last, servers, to := stage{Bundle: wanted}, w.Servers(), Minor(wanted.Kubernetes)
+func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
+	last, servers, to := Stage{Bundle: wanted}, w.Servers(), Minor(wanted.Kubernetes)
 	other := slices.IndexFunc(servers,
-		func(s server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != to })
+		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != to })
 	if other < 0 {
 		return last, nil
 	}
@@ -103,7 +103,7 @@ func (w State) Stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	}
 	if reached.EffectiveMinor == to {
 		// Some API servers may already run the new version, after an unfinished run.
-		older := slices.IndexFunc(servers, func(s server) bool { return s.Version != wanted.Kubernetes })
+		older := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
 		from := servers[max(older, 0)]
 		return last, []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
@@ -149,27 +149,27 @@ func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle
 
 // minorStage returns the stage of the upgrade from the given minor version to the next. The ahead argument is true if
 // all API servers already run the newer binaries.
-func (w State) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
+func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, ahead bool) (Stage, []plan.Finding) {
 	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
 	if lacks != nil {
-		return stage{Bundle: wanted}, lacks
+		return Stage{Bundle: wanted}, lacks
 	}
 	before, lacks := w.bundleForMinor(reached, wanted, servers)
-	began := slices.ContainsFunc(servers, func(s server) bool { return s.EffectiveMinor > reached }) || lacks == nil &&
+	began := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > reached }) || lacks == nil &&
 		w.newerEtcd(before) != ""
 	if lacks != nil && !began {
-		return stage{Bundle: wanted}, lacks
+		return Stage{Bundle: wanted}, lacks
 	}
 	if on := w.olderKubelet(reached); on != "" && !began &&
-		!slices.ContainsFunc(servers, func(s server) bool { return Minor(s.Version) > reached }) {
-		return stage{Bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > reached }) {
+		return Stage{Bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
 			on, next.Kubernetes)}}
 	}
 	waits := w.secondStageBlockers(servers)
 	if began || ahead && waits == nil {
-		now := stage{Bundle: next}
+		now := Stage{Bundle: next}
 		if !began {
 			now.Previous = before
 		}
@@ -177,12 +177,12 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
 				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
 	}
-	now := stage{Bundle: before, Ahead: next}
+	now := Stage{Bundle: before, Ahead: next}
 	if ahead {
 		return now, waits
 	}
 	// An API server with the older binary exists, because the case in which all are upgraded returned above.
-	older := slices.IndexFunc(servers, func(s server) bool { return Minor(s.Version) == reached })
+	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == reached })
 	return now, []plan.Finding{{Careful: true,
 		Message: fmt.Sprintf(
 			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
@@ -194,11 +194,11 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 
 // checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
 // minor version is older than the version of an API server or of etcd.
-func (w State) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
+func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server, []plan.Finding) {
 	to := Minor(wanted.Kubernetes)
-	var others []server
+	var others []Server
 	var newer []plan.Finding
-	back := slices.ContainsFunc(servers, func(s server) bool { return Minor(s.Version) == to })
+	back := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) == to })
 	for _, s := range servers {
 		switch {
 		case s.EffectiveMinor <= to:
@@ -234,7 +234,7 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []server) ([]server
 // still roll it back depends on the stage, which the plan explains.
 func ChangesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
 	w := State{Cluster: c, Hosts: hosts}
-	return slices.ContainsFunc(w.Servers(), func(s server) bool { return w.olderKubelet(Minor(s.Version)) != "" })
+	return slices.ContainsFunc(w.Servers(), func(s Server) bool { return w.olderKubelet(Minor(s.Version)) != "" })
 }
 
 // olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
@@ -264,7 +264,7 @@ func (w State) newerEtcd(b *bundle.Bundle) string {
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.
-func (w State) secondStageBlockers(servers []server) []plan.Finding {
+func (w State) secondStageBlockers(servers []Server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
@@ -293,7 +293,7 @@ func (w State) secondStageBlockers(servers []server) []plan.Finding {
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
 // version that the hosts run, or one for a newer patch.
-func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
+func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
 	if version == Minor(wanted.Kubernetes) {
 		return wanted, nil
 	}

@@ -11,6 +11,7 @@ import (
 // (https://kubernetes.io/releases/version-skew-policy/).
 const MaxKubeletSkew = 3
 
+// Minor returns the minor version of Kubernetes, such as 37 for "v1.37.3", or 0 if the version is invalid.
 func Minor(version string) int {
 	n := 0
 	_, _ = fmt.Sscanf(semver.MajorMinor(version), "v1.%d", &n)
