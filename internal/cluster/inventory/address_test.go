@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,5 +81,48 @@ network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
 	}
 	if got := choose(netip.MustParseAddr("10.100.0.1"), "10.100.0.1"); got != "10.100.0.1" {
 		t.Errorf("a node that already has an address in the Service CIDR moves to %q", got)
+	}
+}
+
+// A briefly unreachable host keeps its recorded addresses. Otherwise its line would be removed from /etc/hosts on the
+// other hosts.
+func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
+	m := clustertest.Model(t)
+	for i := range m.Hosts {
+		if m.Hosts[i].Name == "c3" || m.Hosts[i].Name == "w2" {
+			m.Hosts[i].Address, m.Hosts[i].InternalAddresses = m.Hosts[i].Name+".example", nil
+		}
+	}
+	addressesOf := func(c *cluster.Cluster, name string) string {
+		return strings.Join(c.Host(name).InternalAddresses, " ")
+	}
+	c3 := member("c3", "x")
+	c3.Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.3"), netip.MustParseAddr("10.9.0.3"),
+		netip.MustParseAddr("2001:db8::3")}
+	hosts := map[string]facts.Host{"c1": member("c1", "x"), "c2": member("c2", "x"), "c3": c3}
+	whole := WithInternalAddresses(m, hosts)
+	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
+		t.Errorf("c3 has %s", got)
+	}
+	known, _ := Desired(whole, hosts, nil, nil, nil)
+	c1 := member("c1", "x")
+	c1.Inventory = &known
+	unreachable := map[string]facts.Host{"c1": c1, "c2": member("c2", "x")}
+	whole = WithInternalAddresses(m, unreachable)
+	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
+		t.Errorf("when it is unreachable, c3 has %q", got)
+	}
+	if again, _ := Desired(whole, unreachable, nil, nil, nil); !slices.EqualFunc(again.Hosts, known.Hosts,
+		func(a, b facts.InventoryHost) bool {
+			return a.Name == b.Name && slices.Equal(a.InternalAddresses, b.InternalAddresses)
+		}) {
+		t.Errorf("the inventory then has %+v; want %+v", again.Hosts, known.Hosts)
+	}
+	if got := addressesOf(whole, "w2"); got != "" {
+		t.Errorf("w2 was never reached, but has the address %s", got)
+	}
+	m.Host("c3").Address = "elsewhere.example"
+	if got := addressesOf(WithInternalAddresses(m, unreachable), "c3"); got != "" {
+		t.Errorf("c3 has moved, but still has the address %s", got)
 	}
 }

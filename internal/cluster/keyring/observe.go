@@ -101,7 +101,7 @@ func (k *Keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys
 		if len(k.at[keyPath]) == 0 && !hasKey {
 			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
-				Remedy: "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
+				Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 		}
 	}
 	needsBackupKey := false

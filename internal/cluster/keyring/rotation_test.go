@@ -1,4 +1,4 @@
-package all
+package keyring_test
 
 import (
 	"bytes"
@@ -22,12 +22,12 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // keyCluster is a cluster of in-memory machines that hold keys and certificates but run no services.
@@ -110,20 +110,18 @@ func (k *keyCluster) look() (map[string]facts.Host, clustertest.Machines) {
 func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 	hosts, held := k.look()
 	ring := keyring.New(held.Fetch)
-	keys, said := ring.observe(k.cluster, hosts)
-	r := keyring.rotations{cluster: k.cluster, hosts: hosts, keys: keys, wanted: k.cluster.WantedKeys(), now: time.Now()}
+	keys := ring.Current(k.cluster, hosts)
 	if k.formed {
-		moves, more := r.moves()
-		keys.Moves, said = moves, append(said, more...)
+		noReports := func(map[string][]resource.Report, time.Duration) map[string]resource.Found { return nil }
+		keys = ring.Rotate(k.cluster, hosts, nil, keys, noReports)
+		keys.Urgent = false // keys are distrusted only to skip the reports; the steps keep their ordinary order
 	}
-	if k.findings = fmt.Sprint(said); clustertest.Blocking(said) != nil {
+	if k.findings = fmt.Sprint(keys.Findings); clustertest.Blocking(keys.Findings) != nil {
 		return false
 	}
-	ring.record.plan(keys.Moves, r.wanted)
-	steps, _ := Standard(clustertest.Everything())(Input{Cluster: k.cluster, Hosts: hosts,
-		Keys: keys})
-	steps = AddPlaceholders(steps, hosts)
-	k.must(plan.Check(steps, Groups(k.cluster)))
+	steps, _ := all.Standard(clustertest.Everything())(all.Input{Cluster: k.cluster, Hosts: hosts, Keys: keys})
+	steps = all.AddPlaceholders(steps, hosts)
+	k.must(plan.Check(steps, all.Groups(k.cluster)))
 	ring.Authorize(steps)
 	done := map[plan.StepID]bool{}
 	for range steps {
@@ -223,8 +221,8 @@ func (k *keyCluster) checkCompatible() {
 }
 
 func allOf(generation int) string {
-	return strings.ReplaceAll("certificates: {serviceAccounts: N, authorities: {kubernetes: N, etcd: N, frontProxy: N}}",
-		"N", fmt.Sprintf("{generation: %d, distrust: %d}", generation, generation-1)) +
+	const keys = "certificates: {serviceAccounts: N, authorities: {kubernetes: N, etcd: N, frontProxy: N}}"
+	return strings.ReplaceAll(keys, "N", fmt.Sprintf("{generation: %d, distrust: %d}", generation, generation-1)) +
 		fmt.Sprintf("\nencryption: {generation: %d}\n", generation)
 }
 
@@ -275,7 +273,8 @@ func TestHowFarRotationsGo(t *testing.T) {
 		{"a worker is off", "", second, "w1", rotation.Kubernetes, "2 issued", "unreachable hosts: w1"},
 		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued",
 			"could not report users of the old key"},
-		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done", "[]"},
+		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done",
+			"[]"},
 		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "will not be changed"},
 		{"encryption is enabled", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
 		{"more resources", "", "encryption: {resources: ['*.']}", "", rotation.Encryption, "1 done *.", "[]"},
@@ -312,44 +311,21 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 	for file, says := range map[string]string{"{generation: 2}": "[]", "{generation: 2, provider: none}": "[]",
 		"{generation: 3}": "edited manually"} {
 		k.wants("encryption: " + file)
-		hosts, _ := k.look()
-		if k.round(nil) || !strings.Contains(k.findings, says) || !keyring.encrypts(k.cluster, hosts, k.state(), nil) {
+		hosts, held := k.look()
+		encrypts := keyring.New(held.Fetch).Current(k.cluster, hosts).Encrypts
+		if k.round(nil) || !strings.Contains(k.findings, says) || !encrypts {
 			t.Errorf("%s changes the file, or has the wrong findings: %s", file, k.findings)
 		}
 	}
 	same, held := k.look()
 	for _, onto := range []map[string]facts.Host{same, {"cp1": {}, "cp2": {}, "cp3": {}}} {
 		ring := keyring.New(held.Fetch)
-		ring.backupFiles = held["cp1"]
-		k.must(ring.record.restore(t.Context(), k.cluster, onto, ring.backupFiles))
-		keys, said := ring.observe(k.cluster, onto)
-		if keys.Shared[rotation.EncryptionConfig] != resource.DigestOf([]byte(byHand)) || len(said) > 0 {
-			t.Errorf("a restore onto %d hosts loses the file, or has findings: %v", len(onto), said)
+		_, err := ring.UseBackup(t.Context(), k.cluster, onto, held["cp1"], nil)
+		k.must(err)
+		keys := ring.Current(k.cluster, onto)
+		if keys.Shared[rotation.EncryptionConfig] != resource.DigestOf([]byte(byHand)) || len(keys.Findings) > 0 {
+			t.Errorf("a restore onto %d hosts loses the file, or has findings: %v", len(onto), keys.Findings)
 		}
-	}
-}
-
-func TestWhoIsBehind(t *testing.T) {
-	now := time.Now()
-	use := func(credential, user, pod string, first, last time.Duration) kubeapi.CredentialUse {
-		return kubeapi.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
-			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
-	}
-	r := keyring.rotations{cluster: newKeyCluster(t, "").cluster, now: now}
-	got := r.staleClients([]kubeapi.CredentialUse{
-		use("a", "idle", "", 50, 40), use("b", "gone", "", 300, 200),
-		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
-		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),
-		use("f", "account", "x/reads-once", 50, 0), use("g", "account", "x/quiet", 50, 2),
-		use("i", "has two", "", 50, 3), use("j", "has two", "", 5, 1),
-		use("h", "kubernetes-admin", "", 50, 40),
-	}, rotation.Key{Since: map[rotation.Stage]time.Time{rotation.Issued: now.Add(-10 * time.Hour)}})
-	for i := range got {
-		got[i], _, _ = strings.Cut(got[i], " (p from 10.0.0.11 at ")
-	}
-	slices.Sort(got)
-	if want := []string{"has two", "idle", "on two servers", "x/reads-once"}; !slices.Equal(got, want) {
-		t.Errorf("got stale clients %q; want %q", got, want)
 	}
 }
 

@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"errors"
@@ -8,26 +8,12 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
-	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
-
-// runningAt returns a cluster of three control planes and a worker, all at the given version.
-func runningAt(t *testing.T, version, more string) all.Input {
-	t.Helper()
-	return alltest.InputFor(t, clustertest.PlanesFile+clustertest.WorkerFile+more, func(name string, f *facts.Host) {
-		f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: version, API: name != "w1"}
-		if f.Kubernetes.API {
-			f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "kube-apiserver:" + version}
-		}
-	})
-}
 
 func TestPreview(t *testing.T) {
 	const mib = 1 << 20
@@ -60,7 +46,8 @@ func TestPreview(t *testing.T) {
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},
 	} {
-		v := Preview{State: runningAt(t, c.from, "").upgrade(), To: "v1.37.3", Found: map[string]resource.Found{}}
+		v := upgrade.Preview{State: stateOf(runningAt(t, c.from, "")), To: "v1.37.3",
+			Found: map[string]resource.Found{}}
 		v.Bundles = bundles
 		delete(v.Hosts, "w1")
 		for host, reports := range v.Reports() {
@@ -78,29 +65,5 @@ func TestPreview(t *testing.T) {
 			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
 			t.Errorf("%s: got %+v; want %q", c.name, got, c.says)
 		}
-	}
-}
-
-// A setting that only an intermediate Kubernetes version rejects must be reported in advance, because it would stop the
-// upgrade halfway.
-func TestSettingsOnTheWay(t *testing.T) {
-	w := runningAt(t, "v1.35.12",
-		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")
-	for _, v := range []string{"v1.37.3", "v1.36.8", "v1.35.12"} {
-		known := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{"kube-scheduler": {"feature-gates": {}}}}
-		if v != "v1.35.12" { // the 1.35 binary never sees this flag
-			known.Flags["kube-scheduler"]["newer"] = bundle.Flag{}
-		}
-		if v != "v1.36.8" {
-			known.Gates = map[string]bundle.Gate{"New": {Stage: "ALPHA"}}
-		}
-		w.Bundles = append(w.Bundles, &bundle.Bundle{Kubernetes: v,
-			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
-	}
-	c, _ := w.context(w.Bundles[0])
-	got := w.upgrade().CheckSettingsOnUpgradePath(c, w.Bundles[0])
-	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
-		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
-		t.Errorf("got %+v", got)
 	}
 }

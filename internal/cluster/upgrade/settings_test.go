@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"encoding/json"
@@ -18,16 +18,18 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
-var store = flag.String("store", "", "also check the components' settings against the bundles in this store; with "+
-	"-update, write testdata/settings from them")
+var (
+	store  = flag.String("store", "", "also check the components' settings against the bundles in this store")
+	update = flag.Bool("update", false, "write testdata/settings from the bundles in -store")
+)
 
 // recordedSettings holds the settings that a bundle's programs accept, by component, without types and defaults.
 type recordedSettings struct {
@@ -53,6 +55,11 @@ func readSettings(t *testing.T, file string) (r recordedSettings) {
 		t.Fatal(err)
 	}
 	return r
+}
+
+// settingsOf returns the findings about the settings in the cluster file for one bundle.
+func settingsOf(w all.Input, b *bundle.Bundle) []plan.Finding {
+	return upgrade.CheckSettings(contextOf(w, b), b)
 }
 
 func TestSettings(t *testing.T) {
@@ -134,10 +141,12 @@ func TestPartialSettings(t *testing.T) {
 func TestFieldsOfARunningCluster(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	for runs, blocks := range map[string]bool{"v1.37.1": false, "v1.37.0": true} {
-		w := alltest.InputFor(t, clustertest.PlanesFile+"kubelet: {config: {nosuch: 1}}\n", func(_ string, f *facts.Host) {
-			image := "registry.k8s.io/kube-apiserver:" + runs
-			f.Kubernetes = facts.Kubernetes{Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": image}}
-		})
+		w := alltest.InputFor(t, clustertest.PlanesFile+"kubelet: {config: {nosuch: 1}}\n",
+			func(_ string, f *facts.Host) {
+				image := "registry.k8s.io/kube-apiserver:" + runs
+				f.Kubernetes = facts.Kubernetes{Formed: true,
+					Manifests: map[string]string{"kube-apiserver.yaml": image}}
+			})
 		if got := settingsOf(w, b); len(got) != 1 || got[0].Blocks != blocks {
 			t.Errorf("cluster at %s: got %+v; want one problem with Blocks = %t", runs, got, blocks)
 		}
@@ -164,7 +173,7 @@ func TestOwnSettings(t *testing.T) {
 			continue
 		}
 		bundles["the bundle of "+b.Kubernetes] = r.bundle()
-		if *status.update {
+		if *update {
 			writeSettings(t, path.Join("testdata/settings", semver.MajorMinor(b.Kubernetes)+".json"), r)
 		}
 	}
@@ -204,7 +213,7 @@ var ownFlag = regexp.MustCompile(`(?:^|[\s"])--([a-z0-9-]+)=([^\s"]*)`)
 // ownProblems returns the settings in a generated file that the programs reject, and whether the file has any settings.
 func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, tells bool) {
 	t.Helper()
-	s := settingsCheck{bundle: b}
+	var findings []plan.Finding
 	flags := map[string]string{}
 	for _, m := range ownFlag.FindAllStringSubmatch(string(f.Content), -1) {
 		flags[m[1]] = m[2]
@@ -213,20 +222,20 @@ func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, t
 	name := strings.TrimSuffix(path.Base(f.Path), ".yaml")
 	switch {
 	case path.Dir(f.Path) == staticpod.Dir && strings.HasPrefix(name, "etcd"):
-		s.flags("etcd", "etcd", name, flags)
+		findings = upgrade.CheckFlags(b, "etcd", "etcd", name, flags)
 	case path.Dir(f.Path) == staticpod.Dir:
-		s.flags("kubernetes", name, name, flags)
+		findings = upgrade.CheckFlags(b, "kubernetes", name, name, flags)
 	case f.Path == "/var/lib/kubelet/config.yaml":
 		var config map[string]any
 		if err := yaml.Unmarshal(f.Content, &config); err != nil {
 			t.Error(err)
 		}
-		s.config("kubelet", name, "KubeletConfiguration", config)
+		findings = upgrade.CheckConfig(b, "kubelet", name, "KubeletConfiguration", config)
 		tells = len(config) > 0
 	case strings.Contains(f.Path, "kubelet"):
-		s.flags("kubernetes", "kubelet", name, flags)
+		findings = upgrade.CheckFlags(b, "kubernetes", "kubelet", name, flags)
 	}
-	for _, p := range s.problems {
+	for _, p := range findings {
 		if p.Blocks {
 			list = append(list, p.Message)
 		}
@@ -269,17 +278,12 @@ func writeSettings(t *testing.T, file string, r recordedSettings) {
 	}
 }
 
-func settingsOf(w all.Input, b *bundle.Bundle) []plan.Finding {
-	c, _ := w.context(b)
-	return settings(c, b)
-}
-
 // The first stage of an upgrade uses the older bundle, but must not start if the newer bundle is unsuitable.
 func TestCalicoOnTheWay(t *testing.T) {
 	upgrades := 0
 	for name, r := range alltest.Topologies(t) {
 		w := r.Input(t)
-		if c, _ := w.context(clustertest.Everything()); c.Ahead != nil {
+		if c := contextOf(w, clustertest.Everything()); c.Ahead != nil {
 			upgrades++
 			w.Cluster.Network.Policy = true
 			_, problems := all.Standard(clustertest.Everything())(w)
@@ -291,5 +295,29 @@ func TestCalicoOnTheWay(t *testing.T) {
 	}
 	if upgrades == 0 {
 		t.Error("no topology is in that stage")
+	}
+}
+
+// A setting that only an intermediate Kubernetes version rejects must be reported in advance, because it would stop the
+// upgrade halfway.
+func TestSettingsOnTheWay(t *testing.T) {
+	w := runningAt(t, "v1.35.12",
+		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")
+	for _, v := range []string{"v1.37.3", "v1.36.8", "v1.35.12"} {
+		known := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{"kube-scheduler": {"feature-gates": {}}}}
+		if v != "v1.35.12" { // the 1.35 binary never sees this flag
+			known.Flags["kube-scheduler"]["newer"] = bundle.Flag{}
+		}
+		if v != "v1.36.8" {
+			known.Gates = map[string]bundle.Gate{"New": {Stage: "ALPHA"}}
+		}
+		w.Bundles = append(w.Bundles, &bundle.Bundle{Kubernetes: v,
+			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
+	}
+	c := contextOf(w, w.Bundles[0])
+	got := stateOf(w).CheckSettingsOnUpgradePath(c, w.Bundles[0])
+	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
+		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
+		t.Errorf("got %+v", got)
 	}
 }

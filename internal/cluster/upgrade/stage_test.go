@@ -1,4 +1,4 @@
-package upgrade
+package upgrade_test
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 )
 
@@ -94,7 +95,7 @@ func TestStages(t *testing.T) {
 				wanted = b
 			}
 		}
-		got, problems := w.upgrade().Stage(wanted)
+		got, problems := stateOf(w).Stage(wanted)
 		stage, says := got.Bundle.Kubernetes, ""
 		if got.Ahead != nil {
 			stage += ", ahead " + got.Ahead.Kubernetes
@@ -118,11 +119,11 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
 	w.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8")}
 	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.35.12"}}
-	if got, says := w.upgrade().Stage(w.Bundles[0]); got != (stage{Bundle: w.Bundles[1]}) {
+	if got, says := stateOf(w).Stage(w.Bundles[0]); got != (upgrade.Stage{Bundle: w.Bundles[1]}) {
 		t.Errorf("with an older kubelet, got the wrong stage and findings %v", says)
 	}
 	delete(w.Hosts, "w1")
-	if got, says := w.upgrade().Stage(w.Bundles[0]); got.Ahead == nil {
+	if got, says := stateOf(w).Stage(w.Bundles[0]); got.Ahead == nil {
 		t.Errorf("with an unreachable worker, got the wrong stage and findings %v", says)
 	}
 }
@@ -134,7 +135,7 @@ func TestChangesMinor(t *testing.T) {
 			f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: "v1.36.4",
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + server}}
 		})
-		if got := ChangesMinor(w.Cluster, w.Hosts); got != want {
+		if got := upgrade.ChangesMinor(w.Cluster, w.Hosts); got != want {
 			t.Errorf("with API servers at %s: got %v", server, got)
 		}
 	}

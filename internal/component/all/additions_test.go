@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"encoding/json"
@@ -15,11 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/host/measure"
-	"github.com/kubewright/kubewright/internal/inspect/doctor"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -96,7 +94,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		if len(h.InternalAddresses) == 0 {
 			c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -108,7 +106,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 		w.Hosts[h.Name] = f
 	}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	steps, problems := Standard(clustertest.Everything())(w)
+	steps, problems := all.Standard(clustertest.Everything())(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
@@ -120,7 +118,7 @@ func TestOneMoreComponent(t *testing.T) {
 	active := systemd.UnitActive{Name: "agent.service"}
 	probes := func(*cluster.Cluster, v1alpha1.Host) []resource.Probe { return []resource.Probe{active} }
 	w := alltest.Topologies(t)["3 control planes, 2 workers"].Input(t)
-	all := append(w.contents(), component.Component{
+	list := append(all.Declared(), component.Component{
 		Packages: component.OnNodes("agent-tools"),
 		Images:   component.OnNodes("agent"),
 		Probes:   probes,
@@ -135,15 +133,15 @@ func TestOneMoreComponent(t *testing.T) {
 			return steps, nil
 		},
 	})
-	worker, f := *w.Cluster.Host("w1"), w.Hosts["w1"]
+	f := w.Hosts["w1"]
 	f.Firewall = "ufw"
 	w.Hosts["w1"] = f
 	b, image := clustertest.Everything(), containerd.Image{Name: "example.com/agent:v1"}
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: image.Name})
 
-	steps, _ := w.build(b, all)
+	steps, _ := all.Build(w, b, list)
 	steps = plan.Wire(steps)
-	if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+	if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 		t.Error(err)
 	}
 	if got := order(steps); !strings.Contains(got, "\nagent (w1 w2)\n    kubelet\n") {
@@ -152,31 +150,11 @@ func TestOneMoreComponent(t *testing.T) {
 	if got := planned[kernel.FirewallPorts](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {
 		t.Errorf("its port is not opened: %q", got)
 	}
-	older, _ := w.build(withoutHostImages(clustertest.Everything()), all)
+	older, _ := all.Build(w, withoutHostImages(clustertest.Everything()), list)
 	if got := planned[ospackage.Packages](older, "w1").Names; !slices.Contains(got, "agent-tools") {
 		t.Errorf("with a bundle without host images, its package is not installed: %q", got)
 	}
 	if got := planned[containerd.Images](steps, "w1").Images; !slices.Contains(got, image) {
 		t.Errorf("its image is not loaded: %v", got)
-	}
-
-	for process, want := range map[string]doctor.Outcome{"agent": doctor.Pass, "nginx": doctor.Fail} {
-		m := doctor.newMeasured(t)
-		m.all, m.listeners["w1"] = all, []measure.Listener{{Network: "tcp", Port: 9100, Process: process, PID: 9}}
-		if got := m.survey().ports(worker, f); got[0].Outcome != want {
-			t.Errorf("%s listens on the component's port, and check reports %+v", process, got)
-		}
-	}
-
-	v := status.newWorld(t)
-	v.all = all
-	_, asked := all.Health(v.cluster, worker)
-	if !slices.ContainsFunc(asked, func(p resource.Probe) bool { return p.ID() == active.ID() }) {
-		t.Errorf("status does not run its probe: %v", asked)
-	}
-	const why = "agent.service is failed"
-	v.unhealthy["w1"][active.ID().String()] = why
-	if s := v.look(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Host != "w1" || s.Findings[0].Message != why {
-		t.Errorf("status does not show its failed probe: %v", s.Findings)
 	}
 }

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -15,7 +16,7 @@ import (
 
 // withCheckpoints gives all kubelets of a test cluster the default resource manager checkpoints. The kubelet on the
 // named host is not running.
-func withCheckpoints(t *testing.T, r alltest.Recorded, down string) Input {
+func withCheckpoints(t *testing.T, r alltest.Recorded, down string) all.Input {
 	t.Helper()
 	w := r.Input(t)
 	for host := range r.Is {
@@ -29,7 +30,7 @@ func withCheckpoints(t *testing.T, r alltest.Recorded, down string) Input {
 }
 
 func TestDrainsForCheckpoints(t *testing.T) {
-	const all, w2 = "cp1 cp2 cp3 w1 w2", "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+	const every, w2 = "cp1 cp2 cp3 w1 w2", "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	running := alltest.Topologies(t)["running, nothing changes"]
 	apart := alltest.Topologies(t)["running, new keys are trusted"].Is
 	for _, c := range []struct {
@@ -37,17 +38,21 @@ func TestDrainsForCheckpoints(t *testing.T) {
 		cluster                alltest.Recorded
 		down, drained, removed string
 	}{
-		{"the policy", alltest.Recorded{File: running.File + alltest.StaticPolicy, Is: running.Is}, "", all, all},
-		{"a reservation alone", alltest.Recorded{File: running.File + "kubelet: {kubeReserved: {cpu: '2'}}\n", Is: running.Is},
+		{"the policy", alltest.Recorded{File: running.File + alltest.StaticPolicy, Is: running.Is}, "", every, every},
+		{"a reservation alone", alltest.Recorded{File: running.File + "kubelet: {kubeReserved: {cpu: '2'}}\n",
+			Is: running.Is},
 			"", "", ""},
-		{"a kubelet crash-loops", alltest.Recorded{File: running.File + alltest.StaticPolicy, Is: running.Is}, "w1", "cp1 cp2 cp3 w2",
-			all},
-		{"one worker", alltest.Recorded{File: clustertest.PlanesFile + clustertest.WorkerFile + alltest.StaticPolicy, Is: running.Is}, "", "cp1 cp2 cp3",
+		{"a kubelet crash-loops", alltest.Recorded{File: running.File + alltest.StaticPolicy, Is: running.Is}, "w1",
+			"cp1 cp2 cp3 w2",
+			every},
+		{"one worker", alltest.Recorded{File: clustertest.PlanesFile + clustertest.WorkerFile + alltest.StaticPolicy,
+			Is: running.Is}, "", "cp1 cp2 cp3",
 			"cp1 cp2 cp3 w1"},
-		{"standalone kubelets", alltest.Recorded{File: clustertest.DedicatedEtcdFile + w2 + alltest.StaticPolicy, Is: apart}, "", all,
+		{"standalone kubelets", alltest.Recorded{File: clustertest.DedicatedEtcdFile + w2 + alltest.StaticPolicy,
+			Is: apart}, "", every,
 			"cp1 cp2 cp3 e1 e2 e3 w1 w2"},
 	} {
-		steps, _ := Standard(clustertest.Everything())(withCheckpoints(t, c.cluster, c.down))
+		steps, _ := all.Standard(clustertest.Everything())(withCheckpoints(t, c.cluster, c.down))
 		var drained, removed []string
 		for _, s := range steps {
 			if host, ok := strings.CutPrefix(s.Name, "drain "); ok {
@@ -83,8 +88,8 @@ func TestOrderWhileCheckpointsGo(t *testing.T) {
 					f.Kubernetes.Checkpoints.CPU = facts.Checkpoint{}
 					w.Hosts[down] = f
 				}
-				steps, _ := Standard(clustertest.Everything())(w)
-				if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+				steps, _ := all.Standard(clustertest.Everything())(w)
+				if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 					t.Errorf("%s, %q down, keys %q: %v", name, down, r.Stage, err)
 				}
 			}

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"maps"
@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -86,25 +87,28 @@ func withOptional(b *bundle.Bundle) *bundle.Bundle {
 func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 	t.Setenv("PASSWORD", "of the registry")
 	clusters := slices.Collect(maps.Values(alltest.Topologies(t)))
-	clusters = append(clusters, alltest.Recorded{File: clustertest.PlanesFile + clustertest.WorkerFile + "timeSync: {mode: chrony}\n" +
-		`network: {plugin: routed}
+	clusters = append(clusters,
+		alltest.Recorded{File: clustertest.PlanesFile + clustertest.WorkerFile + "timeSync: {mode: chrony}\n" +
+			`network: {plugin: routed}
 runtime: {proxy: {url: "http://10.0.0.1:3128"}}
 kubelet:
   kubeReserved: {memory: 500Mi}
   enforceNodeAllocatable: [pods, kube-reserved]
-`}, alltest.Recorded{File: clustertest.PlanesFile + `- {name: w1, address: 10.0.0.21, roles: [worker], runtime: {name: cri-o}}
+`}, alltest.Recorded{File: clustertest.PlanesFile +
+			`- {name: w1, address: 10.0.0.21, roles: [worker], runtime: {name: cri-o}}
 - {name: w2, address: 10.0.0.22, roles: [worker], runtime: {name: docker}}
 - {name: r1, address: 10.0.0.31, roles: [registry]}
 registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]}
 `})
 	lines := map[string]string{} // each line, and a file that contains it
 	for _, r := range clusters {
-		for _, b := range []*bundle.Bundle{withOptional(clustertest.Everything()), withoutHostImages(clustertest.Everything())} {
+		for _, b := range []*bundle.Bundle{withOptional(clustertest.Everything()),
+			withoutHostImages(clustertest.Everything())} {
 			w := r.Input(t)
 			f := w.Hosts["cp1"]
 			f.NoExec = facts.ProgramDirs()
 			w.Hosts["cp1"] = f
-			steps, _ := Standard(b)(w)
+			steps, _ := all.Standard(b)(w)
 			for _, s := range steps {
 				for _, r := range s.Resources {
 					if f, is := r.(files.File); is && strings.HasPrefix(f.Path, "/etc/systemd/") {

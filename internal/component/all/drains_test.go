@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -46,11 +47,11 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 	if w.Cluster.KubernetesVersion == old.Kubernetes {
 		wanted = old
 	}
-	steps, problems := Standard(wanted)(w)
+	steps, problems := all.Standard(wanted)(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
-	return AddPlaceholders(steps, w.Hosts)
+	return all.AddPlaceholders(steps, w.Hosts)
 }
 
 // TestDrains checks which nodes are drained for a minor upgrade of the kubelet.
@@ -67,13 +68,17 @@ func TestDrains(t *testing.T) {
 		{"all", clustertest.PlanesFile + clustertest.WorkerFile + w2 + to, "v1.37.1", "v1.36.8", "cp1 cp2 cp3 w1 w2"},
 		{"a patch", clustertest.PlanesFile + clustertest.WorkerFile + w2 + to, "v1.37.1", "v1.37.0", ""},
 		{"the first stage", clustertest.PlanesFile + clustertest.WorkerFile + w2 + to, "v1.36.8", "v1.36.8", ""},
-		{"workers become control planes", clustertest.PlanesFile + strings.ReplaceAll(clustertest.WorkerFile+w2, "[", "[control-plane, ") + to,
+		{"workers become control planes", clustertest.PlanesFile +
+			strings.ReplaceAll(clustertest.WorkerFile+w2, "[", "[control-plane, ") + to,
 			"v1.37.1", "v1.36.8", "cp1 cp2 cp3"},
 		{"one worker", clustertest.PlanesFile + clustertest.WorkerFile + to, "v1.37.1", "v1.36.8", "cp1 cp2 cp3"},
-		{"workers with the same taint", clustertest.PlanesFile + tainted(clustertest.WorkerFile+w2) + to, "v1.37.1", "v1.36.8",
+		{"workers with the same taint", clustertest.PlanesFile + tainted(clustertest.WorkerFile+w2) + to, "v1.37.1",
+			"v1.36.8",
 			"cp1 cp2 cp3 w1 w2"},
-		{"one host", "- {name: cp1, address: 10.0.0.11, roles: [control-plane, worker]}\n" + to, "v1.37.1", "v1.36.8", ""},
-		{"kubelets are newer, after a restore", clustertest.PlanesFile + clustertest.WorkerFile + w2 + back, "v1.36.8", "v1.37.1", ""},
+		{"one host", "- {name: cp1, address: 10.0.0.11, roles: [control-plane, worker]}\n" + to, "v1.37.1", "v1.36.8",
+			""},
+		{"kubelets are newer, after a restore", clustertest.PlanesFile + clustertest.WorkerFile + w2 + back, "v1.36.8",
+			"v1.37.1", ""},
 	} {
 		var drained []string
 		for _, s := range upgrading(t, c.file, c.api, c.kubelet) {
@@ -89,7 +94,8 @@ func TestDrains(t *testing.T) {
 
 // An unreachable control plane may come back with an older API server, so no kubelet is upgraded in the meantime.
 func TestKubeletsWaitForUnreachableControlPlanes(t *testing.T) {
-	steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", "v1.36.8", "cp2")
+	steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1",
+		"v1.36.8", "cp2")
 	for _, host := range []string{"cp1", "w1"} {
 		kubelet := plan.StepID{Host: host, Name: "kubelet"}
 		if !waitsFor(steps, kubelet, plan.StepID{Host: "cp2", Name: "unreachable"}) {
@@ -101,7 +107,8 @@ func TestKubeletsWaitForUnreachableControlPlanes(t *testing.T) {
 // API servers switch to a new minor version only after a backup, which in turn needs the backup configuration on the
 // host.
 func TestBackupComesFirst(t *testing.T) {
-	steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1/1.36", "v1.36.8")
+	steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1/1.36",
+		"v1.36.8")
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Name == "backup before the upgrade" })
 	if i < 0 {
 		t.Fatal("there is no backup step")
@@ -116,7 +123,8 @@ func TestBackupComesFirst(t *testing.T) {
 // step completes.
 func TestNewKubeletRestartsStaticPods(t *testing.T) {
 	for kubelet, want := range map[string]string{"v1.36.8": "kube-apiserver etcd", "v1.37.0": ""} {
-		steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", kubelet)
+		steps := upgrading(t, clustertest.PlanesFile+clustertest.WorkerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1",
+			kubelet)
 		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 kubelet" })]
 		var ends, asks []string
 		for _, r := range s.Resources {
@@ -142,7 +150,8 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 // A kubelet upgrade must check each etcd cluster's quorum. The disruption limit for etcd hosts is not enough, because
 // those hosts may belong to two etcd clusters.
 func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
-	steps, _ := Standard(clustertest.Everything())(alltest.Topologies(t)["running, upgrade of kubelets with dedicated etcd"].Input(t))
+	w := alltest.Topologies(t)["running, upgrade of kubelets with dedicated etcd"].Input(t)
+	steps, _ := all.Standard(clustertest.Everything())(w)
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]
 	if !slices.Equal(s.OtherGroups, []string{cluster.MainMembers}) {
 		t.Errorf("the step's other groups are %q", s.OtherGroups)

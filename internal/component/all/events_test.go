@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
@@ -29,7 +30,7 @@ hosts:
 func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := clustertest.LoadCluster(t, eventsAlone+events)
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := clustertest.Debian(h)
@@ -37,8 +38,8 @@ func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, 
 		w.Hosts[h.Name] = f
 	}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	steps, problems := Standard(clustertest.Everything())(w)
-	if err := plan.Check(steps, Groups(c)); err != nil {
+	steps, problems := all.Standard(clustertest.Everything())(w)
+	if err := plan.Check(steps, all.Groups(c)); err != nil {
 		t.Error(err)
 	}
 	return steps, problems
@@ -139,7 +140,8 @@ func serving(t *testing.T) map[string]facts.Kubernetes {
 	return is
 }
 
-const eventsFile = clustertest.PlanesFile + clustertest.WorkerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+const eventsFile = clustertest.PlanesFile + clustertest.WorkerFile +
+	"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 
 // When the etcd for Events moves to another host, API servers switch to the new member once it is promoted, and the old
 // member is removed after all API servers have switched.

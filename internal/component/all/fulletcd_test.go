@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"fmt"
@@ -9,13 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // raise sets the given etcd alarms on all members of both etcd clusters.
-func raise(w Input, alarms ...string) {
+func raise(w all.Input, alarms ...string) {
 	for name, f := range w.Hosts {
 		f.Kubernetes.Etcd.Alarms, f.Kubernetes.Events.Alarms = alarms, alarms
 		w.Hosts[name] = f
@@ -29,8 +30,8 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 		for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {
 			w := r.Input(t)
 			raise(w, "NOSPACE")
-			steps, _ := Standard(clustertest.Everything())(w)
-			if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+			steps, _ := all.Standard(clustertest.Everything())(w)
+			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 				t.Errorf("%s, keys %q: %v", name, r.Stage, err)
 			}
 			for _, s := range steps {
@@ -48,27 +49,29 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 }
 
 func TestFullEtcdSteps(t *testing.T) {
-	all := alltest.Topologies(t)
+	topologies := alltest.Topologies(t)
 	for _, c := range []struct {
 		name, topology string
-		breaks         func(Input)
+		breaks         func(all.Input)
 		step, hosts    string
 		says           string
 	}{
-		{"the leader is last", "etcd is full", func(Input) {}, "etcd defragmented", "cp2 cp3 cp1", "the leader last"},
-		{"a member is being removed", "hosts are replaced", func(w Input) { raise(w, "NOSPACE") }, "etcd defragmented",
+		{"the leader is last", "etcd is full", func(all.Input) {}, "etcd defragmented", "cp2 cp3 cp1",
+			"the leader last"},
+		{"a member is being removed", "hosts are replaced", func(w all.Input) { raise(w, "NOSPACE") },
+			"etcd defragmented",
 			"cp1 cp2 cp3", "the leader last"},
-		{"events", "etcd for events moves", func(w Input) { raise(w, "NOSPACE") }, "etcd-events alarm", "cp1",
+		{"events", "etcd for events moves", func(w all.Input) { raise(w, "NOSPACE") }, "etcd-events alarm", "cp1",
 			"etcd-events is full"},
-		{"unreachable", "etcd is full", func(w Input) { delete(w.Hosts, "cp3") }, "etcd alarm", "",
+		{"unreachable", "etcd is full", func(w all.Input) { delete(w.Hosts, "cp3") }, "etcd alarm", "",
 			"cannot be freed while cp3 is unreachable"},
-		{"corrupt", "etcd is full", func(w Input) { raise(w, "CORRUPT", "NOSPACE") }, "etcd alarm", "",
+		{"corrupt", "etcd is full", func(w all.Input) { raise(w, "CORRUPT", "NOSPACE") }, "etcd alarm", "",
 			"CORRUPT alarm"},
-		{"no alarm", "nothing changes", func(Input) {}, "etcd defragmented", "", ""},
+		{"no alarm", "nothing changes", func(all.Input) {}, "etcd defragmented", "", ""},
 	} {
-		w := all["running, "+c.topology].Input(t)
+		w := topologies["running, "+c.topology].Input(t)
 		c.breaks(w)
-		steps, problems := Standard(clustertest.Everything())(w)
+		steps, problems := all.Standard(clustertest.Everything())(w)
 		if got := strings.Join(clustertest.HostsOf(steps, c.step), " "); got != c.hosts ||
 			!strings.Contains(fmt.Sprint(problems), c.says) {
 			t.Errorf("%s: step %s runs on %q, with findings %v", c.name, c.step, got, problems)
@@ -79,7 +82,7 @@ func TestFullEtcdSteps(t *testing.T) {
 // While etcd is full, controller managers and schedulers exit because they cannot renew their leases. That must not
 // count as a risk to the etcd quorum.
 func TestFullEtcdHasItsOwnGroup(t *testing.T) {
-	steps, _ := Standard(clustertest.Everything())(alltest.Topologies(t)["running, etcd is full"].Input(t))
+	steps, _ := all.Standard(clustertest.Everything())(alltest.Topologies(t)["running, etcd is full"].Input(t))
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })
 	if steps[i].Group != cluster.MainMembers {
 		t.Errorf("the member restarts in group %s", steps[i].Group)

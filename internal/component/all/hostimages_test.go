@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
@@ -29,10 +30,12 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 		images, packages, says string
 	}{
 		"a fresh host": {bundle: clustertest.Everything(), images: images},
-		"an older bundle": {bundle: withoutHostImages(clustertest.Everything()), packages: "ca-certificates chrony conntrack " +
-			"e2fsprogs ethtool haproxy iproute2 iptables keepalived kmod mount nftables procps util-linux"},
-		"units still run packages": {bundle: clustertest.Everything(), images: images, packages: "haproxy iptables keepalived",
-			is: func(f *facts.Host) { f.Brought, f.Ways.Packaged = brought, true }},
+		"an older bundle": {bundle: withoutHostImages(clustertest.Everything()),
+			packages: "ca-certificates chrony conntrack " +
+				"e2fsprogs ethtool haproxy iproute2 iptables keepalived kmod mount nftables procps util-linux"},
+		"units still run packages": {bundle: clustertest.Everything(), images: images,
+			packages: "haproxy iptables keepalived",
+			is:       func(f *facts.Host) { f.Brought, f.Ways.Packaged = brought, true }},
 		"units already run images": {bundle: clustertest.Everything(), images: images, packages: "apparmor iptables",
 			is: func(f *facts.Host) { f.Brought, f.AppArmor = brought, true }},
 		"another distribution": {bundle: clustertest.Everything(), images: images, is: func(f *facts.Host) {
@@ -53,7 +56,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 				c.is(&f)
 				w.Hosts["cp1"] = f
 			}
-			steps, findings := Standard(c.bundle)(w)
+			steps, findings := all.Standard(c.bundle)(w)
 			var images, packages, says []string
 			for _, s := range steps {
 				for _, r := range s.Resources {
@@ -84,7 +87,7 @@ func TestOlderBundleOnAnotherDistribution(t *testing.T) {
 	w := alltest.InputFor(t, clustertest.PlanesFile+clustertest.WorkerFile, func(_ string, f *facts.Host) {
 		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}
 	})
-	_, findings := Standard(withoutHostImages(clustertest.Everything()))(w)
+	_, findings := all.Standard(withoutHostImages(clustertest.Everything()))(w)
 	if got := clustertest.Blocking(findings); len(got) != 1 || !strings.Contains(got[0], facts.HAProxy) {
 		t.Errorf("blockers are %q", got)
 	}

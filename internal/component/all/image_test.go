@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"os"
@@ -62,7 +62,7 @@ func TestEveryImageHasAComponent(t *testing.T) {
 	c.Hosts = c.Hosts[:1]
 	in := declared(c)
 	needed := in.All.Images(in, c.Hosts[0])
-	sources, err := filepath.Glob("../../distro/*/component.yaml")
+	sources, err := filepath.Glob("../../../distro/*/component.yaml")
 	if err != nil || len(sources) == 0 {
 		t.Fatal(err, len(sources))
 	}

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ func newServed(t *testing.T) *served {
 	s.env.Kube = &kube.Pool{}
 	t.Cleanup(s.env.Kube.Close)
 	s.env.Secret = func(context.Context, resource.ID, string) ([]byte, error) {
-		return []byte("abcdef.0123456789abcdef"), nil
+		return []byte(kubeadmToken), nil
 	}
 	for _, file := range []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf"} {
 		if err := s.env.Files.Write(file, resource.Attributes{Mode: 0o600},

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"bufio"
@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -34,6 +35,9 @@ import (
 // clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path
 // ("/etc/kubernetes/admin.conf"), and the API objects by name ("ConfigMap kube-system/coredns").
 type clusterContents map[string]any
+
+// kubeadmToken is the bootstrap token in testdata/kubeadm.yaml.
+const kubeadmToken = "abcdef.0123456789abcdef"
 
 // kubeadmDirs lists the directories that kubeadm writes to.
 var kubeadmDirs = []string{"/etc/kubernetes", "/var/lib/kubelet"}
@@ -191,18 +195,22 @@ func bindingFromDump(t *testing.T, dump []byte) map[string]any {
 func leftByKubewright(t *testing.T, of release) clusterContents {
 	t.Helper()
 	const host = "cp1"
-	steps, keys := newCluster(t, of)
+	steps, keys, ca := newCluster(t, of)
 	machine := hosttest.New(host, nil).Env(nil)
 	machine.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
 		return keys.Sign(ctx, host, of, request)
 	}
 	machine.Secret = func(ctx context.Context, of resource.ID, name string) ([]byte, error) {
-		return keys.Secret(ctx, host, of, name)
+		secret, err := keys.Secret(ctx, host, of, name)
+		if name == credential.BootstrapTokenSecret {
+			secret = []byte(kubeadmToken)
+		}
+		return secret, err
 	}
 	machine.Blob = contentsOf(steps)
 	served := newServed(t)
 	l := clusterContents{}
-	d := decoder{authority: base64.StdEncoding.EncodeToString([]byte(keys.caCertificates[pki.Kubernetes]))}
+	d := decoder{authority: base64.StdEncoding.EncodeToString([]byte(ca))}
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			env := machine
@@ -233,12 +241,13 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 	return l
 }
 
-// newCluster returns the steps for a new cluster on fresh machines, and the keyring that serves its keys.
-func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring) {
+// newCluster returns the steps for a new cluster on fresh machines, the keyring that serves its keys, and the
+// certificate of its Kubernetes CA.
+func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring, string) {
 	t.Helper()
 	c := clustertest.RingCluster(t, "")
 	keys := keyring.New(clustertest.Machines{}.Fetch)
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := clustertest.Debian(h)
@@ -254,13 +263,12 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring) {
 			b.Parts[i].KubeadmTag = of.etcd
 		}
 	}
-	steps, problems := Standard(b)(w)
+	steps, problems := all.Standard(b)(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
 	keys.Authorize(steps)
-	keys.token = "abcdef.0123456789abcdef" // as in kubeadm.yaml
-	return steps, keys
+	return steps, keys, w.Keys.Certificates[pki.Kubernetes]
 }
 
 // contentsOf returns a function that opens the files in steps by digest.

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 // flexVolume explains the differences from kubeadm that concern FlexVolume, which exist in only one minor version.
 const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"

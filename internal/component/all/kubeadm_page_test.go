@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"fmt"
@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // differencesPage is the manual page that lists the differences from kubeadm. Everything after its marker line is
 // generated from the table of expected differences.
 const (
-	differencesPage = "../../docs/reference/kubeadm-differences.md"
+	differencesPage = "../../../docs/reference/kubeadm-differences.md"
 	generated       = "<!-- From here on"
 )
 
@@ -32,7 +31,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		"./internal/converge -run TestKubeadmDifferencesPage -update -->\n" +
 		// The manual uses only IP addresses that are reserved for documentation.
 		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.")
-	if *status.update {
+	if *update {
 		if err := os.WriteFile(differencesPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
-package all
+package all_test
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -14,11 +15,13 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 )
+
+var update = flag.Bool("update", false, "rewrite the golden files and generated pages")
 
 // testdata/order records the order of all steps for a range of clusters, so that reviewers can see how a change affects
 // it. Each file lists every step with its hosts and, below it, its prerequisites. Transitive prerequisites are omitted.
@@ -156,8 +159,8 @@ func TestOrder(t *testing.T) {
 	for name, r := range alltest.Topologies(t) {
 		t.Run(name, func(t *testing.T) {
 			w := r.Input(t)
-			steps, problems := Standard(clustertest.Everything())(w)
-			if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+			steps, problems := all.Standard(clustertest.Everything())(w)
+			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 				t.Error(err)
 			}
 			if got := clustertest.Blocking(problems); len(got) > 0 {
@@ -166,7 +169,7 @@ func TestOrder(t *testing.T) {
 			file := filepath.Join("testdata", "order", strings.ReplaceAll(strings.ReplaceAll(name, ",", ""), " ", "-")+
 				".txt")
 			got := order(steps)
-			if *status.update {
+			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}
@@ -189,10 +192,10 @@ func TestGoalsAreProvided(t *testing.T) {
 	needed, provided := map[string]bool{}, map[string]bool{}
 	for _, r := range alltest.Topologies(t) {
 		w := r.Input(t)
-		steps, _ := w.build(clustertest.Everything(), w.contents())
+		steps, _ := all.Build(w, clustertest.Everything(), all.Declared())
 		// some prerequisites are provided only by the placeholder step of an unreachable host
 		delete(w.Hosts, "cp3")
-		without, _ := w.build(clustertest.Everything(), w.contents())
+		without, _ := all.Build(w, clustertest.Everything(), all.Declared())
 		for _, s := range append(steps, without...) {
 			for _, g := range s.Needs {
 				needed[g.Name] = true
@@ -220,8 +223,8 @@ func TestOrderBesideRotations(t *testing.T) {
 		for _, r.Stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
 			w := r.Input(t)
 			w.Cluster.Certificates.ServiceAccounts.Distrust = 1
-			steps, _ := Standard(clustertest.Everything())(w)
-			if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+			steps, _ := all.Standard(clustertest.Everything())(w)
+			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 				t.Errorf("%s, at %s: %v", name, r.Stage, err)
 			}
 		}
@@ -248,8 +251,8 @@ func TestOrderWithCalico(t *testing.T) {
 			}
 			w.Keys = alltest.Rotating(w.Keys, rotation.Issued)
 			w.Keys.Urgent = false
-			steps, _ := Standard(b)(w)
-			if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+			steps, _ := all.Standard(b)(w)
+			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 				t.Errorf("%s, %s: %v", name, how, err)
 			}
 		}
@@ -269,8 +272,8 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 						w.Hosts[host] = f
 					}
 				}
-				steps, _ := Standard(clustertest.Everything())(w)
-				if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+				steps, _ := all.Standard(clustertest.Everything())(w)
+				if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 					t.Errorf("%s, %q down, keys %q: %v", name, down, r.Stage, err)
 				}
 				for _, s := range steps {

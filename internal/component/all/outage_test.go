@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -25,7 +26,7 @@ func TestOutagesCountAllVoters(t *testing.T) {
 		f := w.Hosts["cp1"]
 		f.Kubernetes.Etcd.Members = slices.Concat(f.Kubernetes.Etcd.Members, c.extra)
 		w.Hosts["cp1"] = f
-		steps, _ := Standard(clustertest.Everything())(w)
+		steps, _ := all.Standard(clustertest.Everything())(w)
 		got := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })].Outages
 		if len(got) != 2 || len(got[0].Others) != c.others || got[0].Needed != c.needed ||
 			got[1].Service != "kube-apiserver" || got[1].Needed != 1 {

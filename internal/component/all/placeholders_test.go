@@ -1,11 +1,13 @@
-package all
+package all_test
 
 import (
 	"slices"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -13,10 +15,12 @@ import (
 // If a component stops early because of one host, its resources must not be removed from the hosts that it skipped.
 func TestNoCleanupAfterAnError(t *testing.T) {
 	w := alltest.Topologies(t)["running, nothing changes"].Input(t)
-	steps, _ := w.build(clustertest.Everything(), component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
-		return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}}, {StepID: plan.StepID{Host: "w2", Name: "a"}}},
-			[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
-	}}})
+	steps, _ := all.Build(w, clustertest.Everything(),
+		component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
+			return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}},
+					{StepID: plan.StepID{Host: "w2", Name: "a"}}},
+				[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
+		}}})
 	if got := clustertest.HostsOf(steps, "incomplete"); !slices.Equal(got, []string{"cp2", "cp3", "w1"}) {
 		t.Errorf("these hosts get no cleanup: %v", got)
 	}
@@ -27,7 +31,7 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 	w := alltest.Topologies(t)["running, etcd for events is added"].Input(t)
 	delete(w.Hosts, "e1")
 	delete(w.Hosts, "e2")
-	steps, _ := Standard(clustertest.Everything())(w)
+	steps, _ := all.Standard(clustertest.Everything())(w)
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp1 control plane" })]
 	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
 		return c.Name == "quorum of etcd" && c.Needed() == 2
@@ -37,9 +41,25 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 
 	w = alltest.Topologies(t)["running, etcd moves to dedicated hosts"].Input(t)
 	delete(w.Hosts, "cp3")
-	steps, _ = Standard(clustertest.Everything())(w)
+	steps, _ = all.Standard(clustertest.Everything())(w)
 	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: "etcd member cp2 leaves"},
 		plan.StepID{Host: "cp3", Name: "unreachable"}) {
 		t.Error("a member is removed although an unreachable API server may still use it")
+	}
+}
+
+func TestConditionsOnHostsThatAreMissing(t *testing.T) {
+	gone := plan.StepID{Host: "gone", Name: "a"}
+	here := plan.Step{StepID: plan.StepID{Host: "c1", Name: "a"}, Requires: []plan.Condition{plan.After(gone)}}
+	steps := all.AddPlaceholders([]plan.Step{here, {StepID: plan.StepID{Host: "c1", Name: "b"},
+		Requires: here.Requires}},
+		map[string]facts.Host{"c1": {}})
+	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
+		t.Errorf("%v", steps)
+	}
+	// A dependency on a missing step of a reachable host is still an error.
+	if steps := all.AddPlaceholders([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
+		nil) == nil {
+		t.Error("plan.Check accepts a condition on a missing step")
 	}
 }

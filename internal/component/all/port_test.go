@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -17,7 +18,7 @@ import (
 
 // declared returns the context of a cluster with the standard components.
 func declared(c *cluster.Cluster) component.Context {
-	return component.Context{Cluster: c, All: Input{}.contents()}
+	return component.Context{Cluster: c, All: all.Declared()}
 }
 
 // twoHosts returns a cluster of the hosts cp1 and w1, with the given text appended to its cluster file.
@@ -53,7 +54,7 @@ func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	f.Firewall = "ufw"
 	in := declared(c)
 	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, clustertest.Everything()
-	steps, _ := componentSteps(in, true, omissions{})
+	steps := all.HostSteps(in)
 	rules := planned[kernel.FirewallPorts](steps, host)
 	return slices.Concat(rules.Ports, rules.Protocols)
 }

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"maps"
@@ -52,7 +52,7 @@ func TestPortsPage(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile("../../docs/reference/ports.md")
+	page, err := os.ReadFile("../../../docs/reference/ports.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,54 +1,47 @@
-package all
+package all_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
-	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/kubelet"
-	"github.com/kubewright/kubewright/internal/component/kubeproxy"
-	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
 func TestProxyMode(t *testing.T) {
-	const all, butW2 = "cp1 cp2 cp3 w1 w2", "cp1 cp2 cp3 w1"
+	const every, butW2 = "cp1 cp2 cp3 w1 w2", "cp1 cp2 cp3 w1"
 	plane, worker := alltest.RunningHosts(t)
 	for _, c := range []struct {
 		name, file                         string
 		old, joined, remember, unreachable string // host names
 		mode, finding                      string
-		recorded                           bool
 	}{
 		{name: "new", mode: "nftables"},
-		{name: "new with an old kernel", old: "w2", mode: "iptables", recorded: true},
+		{name: "new with an old kernel", old: "w2", mode: "iptables"},
 		{name: "new with a mode that a kernel lacks", file: "nftables", old: "w2", mode: "nftables",
-			finding: "blocks w2", recorded: true},
-		{name: "the old kernel is unreachable", old: "w2", joined: all, remember: all, unreachable: "cp1 w2",
-			mode: "iptables", recorded: true},
-		{name: "the old kernel was upgraded", joined: all, remember: all, mode: "iptables", recorded: true},
+			finding: "blocks w2"},
+		{name: "the old kernel is unreachable", old: "w2", joined: every, remember: every, unreachable: "cp1 w2",
+			mode: "iptables"},
+		{name: "the old kernel was upgraded", joined: every, remember: every, mode: "iptables"},
 		{name: "an old kernel is added", old: "w2", joined: butW2, mode: "nftables", finding: "blocks w2"},
-		{name: "it is added with iptables", file: "iptables", old: "w2", joined: butW2, mode: "iptables",
-			recorded: true},
-		{name: "a node booted an old kernel", old: "w2", joined: all, mode: "nftables", finding: "names w2"},
-		{name: "a worker of another cluster is added", joined: all, remember: "w2", mode: "nftables"},
-		{name: "new control planes", joined: "w1 w2", remember: "w1 w2", mode: "iptables", recorded: true},
+		{name: "it is added with iptables", file: "iptables", old: "w2", joined: butW2, mode: "iptables"},
+		{name: "a node booted an old kernel", old: "w2", joined: every, mode: "nftables", finding: "names w2"},
+		{name: "a worker of another cluster is added", joined: every, remember: "w2", mode: "nftables"},
+		{name: "new control planes", joined: "w1 w2", remember: "w1 w2", mode: "iptables"},
 		{name: "new control planes with an old kernel", old: "cp1", joined: "w1 w2", mode: "nftables",
 			finding: "blocks cp1"},
-		{name: "to nftables too early", file: "nftables", old: "w2", joined: all, remember: all, mode: "nftables",
-			finding: "blocks ", recorded: true},
-		{name: "to nftables", file: "nftables", joined: all, remember: all, mode: "nftables", recorded: true},
+		{name: "to nftables too early", file: "nftables", old: "w2", joined: every, remember: every, mode: "nftables",
+			finding: "blocks "},
+		{name: "to nftables", file: "nftables", joined: every, remember: every, mode: "nftables"},
 		{name: "ipvs", file: "ipvs", mode: "ipvs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := Input{Cluster: clustertest.RingCluster(t, ""), Hosts: map[string]facts.Host{}}
+			w := all.Input{Cluster: clustertest.RingCluster(t, ""), Hosts: map[string]facts.Host{}}
 			w.Cluster.KubeProxy.Mode = c.file
 			for _, h := range w.Cluster.Hosts {
 				f := clustertest.Debian(h)
@@ -68,7 +61,7 @@ func TestProxyMode(t *testing.T) {
 				}
 			}
 			w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(w.Cluster, w.Hosts)
-			steps, problems := Standard(clustertest.Everything())(w)
+			steps, problems := all.Standard(clustertest.Everything())(w)
 
 			var text strings.Builder
 			for _, o := range objects(steps) {
@@ -93,14 +86,6 @@ func TestProxyMode(t *testing.T) {
 					if m, _ := r.(kernel.Module); m.Name == "ip_vs" && (m.Optional == "") != (c.mode == "ipvs") {
 						t.Errorf("%s has %+v", s.Host, m)
 					}
-				}
-				if s.Name != kubelet.Step && s.Name != etcd.Formed {
-					continue
-				}
-				// After these steps, a host reports that the cluster exists.
-				before := clustertest.HostsOf(operation.withPrerequisites(steps, []plan.StepID{s.StepID}), kubeproxy.DefaultModeStep)
-				if got := slices.Contains(before, s.Host); got != c.recorded {
-					t.Errorf("iptables is recorded before %s: %t", s.StepID, got)
 				}
 			}
 		})

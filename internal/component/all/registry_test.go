@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -39,17 +40,17 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for _, h := range c.Hosts[:4] {
 		w.Hosts[h.Name] = clustertest.Debian(h)
 	}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	b := clustertest.Everything()
-	_, lacking := Standard(b)(w)
+	_, lacking := all.Standard(b)(w)
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,
 		Blobs: []bundle.Blob{{MediaType: bundle.ProgramLayer, Title: "registry"}}})
-	steps, _ := Standard(b)(w)
-	got := map[string]string{"lacking": fmt.Sprintf("%#v", lacking), "groups": fmt.Sprint(Groups(c)),
+	steps, _ := all.Standard(b)(w)
+	got := map[string]string{"lacking": fmt.Sprintf("%#v", lacking), "groups": fmt.Sprint(all.Groups(c)),
 		"haproxy": loadbalancer.ExternalHAProxy(c), "nginx": loadbalancer.ExternalNginx(c)}
 	for _, s := range steps {
 		got[s.Host] += s.Name + ", "

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -36,7 +37,7 @@ hosts:
 		t.Fatal(err)
 	}
 	c := &cluster.Cluster{Cluster: spec}
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		if !slices.Contains(unreachable, h.Name) {
@@ -44,7 +45,7 @@ hosts:
 		}
 	}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	steps, _ := Standard(clustertest.Everything())(w)
+	steps, _ := all.Standard(clustertest.Everything())(w)
 	hosts := map[string]renewing{}
 	for _, s := range steps {
 		h := hosts[s.Host]

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"encoding/json"
@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -75,12 +76,12 @@ func (m multihomed) report(host string, addresses ...string) *facts.Interface {
 // apply returns the files that hold source addresses, and lets the control plane report its settings from then on.
 func (m multihomed) apply() map[string]string {
 	m.Helper()
-	w := Input{Cluster: m.cluster, Hosts: m.hosts}
+	w := all.Input{Cluster: m.cluster, Hosts: m.hosts}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(m.cluster, m.hosts)
 	b := clustertest.Everything()
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,
 		Blobs: []bundle.Blob{{MediaType: bundle.ProgramLayer, Title: "registry"}}})
-	steps, _ := Standard(b)(w)
+	steps, _ := all.Standard(b)(w)
 	written := map[string]string{signerSettingsFile: "", signerSocketFile: "", peerSettingsFile: ""}
 	for _, s := range steps {
 		for _, r := range s.Resources {

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
@@ -23,7 +24,7 @@ import (
 func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...string) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := clustertest.RingCluster(t, "")
-	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		// fill in the internal addresses as a session would detect them
 		c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -35,8 +36,8 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 		w.Hosts[h.Name] = f
 	}
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	steps, problems := Standard(clustertest.Everything())(w)
-	if err := plan.Check(steps, Groups(c)); err != nil {
+	steps, problems := all.Standard(clustertest.Everything())(w)
+	if err := plan.Check(steps, all.Groups(c)); err != nil {
 		t.Error(err)
 	}
 	return steps, problems

@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"fmt"
@@ -6,10 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
@@ -20,11 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/preflight"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // topology returns the steps and findings for a cluster file. Hosts in the given map get those Kubernetes facts; the
@@ -40,8 +35,8 @@ func topologyFunc(t *testing.T, file string, is func(name string, f *facts.Host)
 	[]plan.Finding) {
 	t.Helper()
 	w := alltest.InputFor(t, file, is, leaving...)
-	steps, problems := Standard(clustertest.Everything())(w)
-	if err := plan.Check(steps, Groups(w.Cluster)); err != nil {
+	steps, problems := all.Standard(clustertest.Everything())(w)
+	if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 		t.Error(err)
 	}
 	return steps, problems
@@ -150,8 +145,9 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 		plan.StepID{Host: "cp1", Name: node.StepOf("cp3")}) {
 		t.Error("the approver does not wait for the control planes to become nodes")
 	}
-	_, problems = topology(t, clustertest.StandaloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
-		"w1": worker, "w2": worker})
+	_, problems = topology(t, clustertest.StandaloneFile,
+		map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+			"w1": worker, "w2": worker})
 	if got := clustertest.Blocking(problems); len(got) != 3 || !strings.Contains(got[0], "controlPlane.standalone") {
 		t.Errorf("got blockers %q; want three about controlPlane.standalone", got)
 	}
@@ -207,7 +203,8 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 	// e1 stays a member, because an existing member has to run the membership changes.
 	file := strings.ReplaceAll(clustertest.PlanesFile, "[control-plane]", "[control-plane, etcd]")
 	file = strings.Replace(file, "[control-plane, etcd]", "[control-plane]", 1) // three members, including e1
-	steps, problems := topology(t, file+"- {name: e1, address: 10.0.0.31, roles: [etcd]}\n"+clustertest.WorkerFile, is, leaving...)
+	steps, problems := topology(t, file+"- {name: e1, address: 10.0.0.31, roles: [etcd]}\n"+clustertest.WorkerFile, is,
+		leaving...)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
@@ -260,45 +257,10 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 func TestNewDisksOfAllMembers(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
 	plane.Etcd = facts.Etcd{}
-	_, problems := topology(t, clustertest.DedicatedEtcdFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
-		"w1": worker})
+	_, problems := topology(t, clustertest.DedicatedEtcdFile,
+		map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+			"w1": worker})
 	if got := clustertest.Blocking(problems); len(got) == 0 {
 		t.Error("nothing blocks a second cluster")
-	}
-}
-
-func TestStatusOfStandaloneControlPlanes(t *testing.T) {
-	w := status.newWorld(t)
-	w.cluster.ControlPlane.Standalone = true
-	w.nodes = slices.DeleteFunc(w.nodes, func(n kubeapi.NodeFound) bool { return strings.HasPrefix(n.Name, "cp") })
-	s := w.look()
-	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
-		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)
-	}
-	w.unhealthy["cp2"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] = "kubelet.service is failed"
-	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Host != "cp2" {
-		t.Errorf("got findings %v; want one for cp2", s.Findings)
-	}
-}
-
-func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
-	for _, c := range []struct{ file, host, want string }{
-		{clustertest.DedicatedEtcdFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
-		{clustertest.StandaloneFile, "cp1", "2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp"},
-		{clustertest.StandaloneFile, "w1", "4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp"},
-	} {
-		spec, err := v1alpha1.Parse("cluster.yaml",
-			[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+c.file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		model := &cluster.Cluster{Cluster: spec}
-		var got []string
-		for _, p := range preflight.ListenPorts(declared(model), *model.Host(c.host)) {
-			got = append(got, p.String())
-		}
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("%s has %q; want %q", c.host, got, c.want)
-		}
 	}
 }

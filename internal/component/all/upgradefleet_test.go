@@ -1,4 +1,4 @@
-package all
+package all_test
 
 import (
 	"cmp"
@@ -19,6 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -159,16 +161,16 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 		w.Hosts[name] = h
 	}
 	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.36.8")}
-	now, _ := w.upgrade().Stage(clustertest.Everything())
+	now, _ := upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles}.Stage(clustertest.Everything())
 	if f.next = "v1.37.1"; now.Ahead != nil {
 		f.next = "v1.37.1/1.36"
 	}
-	steps, problems := Standard(clustertest.Everything())(w)
+	steps, problems := all.Standard(clustertest.Everything())(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		f.t.Fatalf("unexpected blockers: %q", got)
 	}
-	steps = AddPlaceholders(steps, w.Hosts)
-	return steps, Groups(w.Cluster)
+	steps = all.AddPlaceholders(steps, w.Hosts)
+	return steps, all.Groups(w.Cluster)
 }
 
 // bundleSteps names the steps that a new bundle changes.

@@ -11,7 +11,7 @@ here=$(realpath "$(dirname "$0")")
 version=$("$kubeadm" version --output short)
 minor=${version#v}
 minor=${minor%.*}
-declared=$(grep -lx "kubernetes: $version" "$here"/../../../distro/v*.yaml)
+declared=$(grep -lx "kubernetes: $version" "$here"/../../../../distro/v*.yaml)
 etcd=$(sed -n '/^  etcd:/,/version:/ s/.*version: v//p' "$declared")
 export kubeadm here version minor etcd
 unshare --mount --uts --net sh -eu <<'INSIDE'

@@ -1,0 +1,73 @@
+package all_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+func TestOwnFilesAreNotTheUsers(t *testing.T) {
+	for _, c := range []struct {
+		path string
+		ours resource.Resource
+		free bool
+	}{
+		{"/etc/a", files.NewFile("/etc/a", "ours"), false},
+		{"/etc/a", files.NewFile("/etc/b", "ours"), true},
+		{"/etc/a", files.Link{Path: "/etc/a", Target: "/b"}, false},
+		{"/etc/a", files.Directory{Path: "/etc/a"}, false},
+		{"/etc/a/b", files.Directory{Path: "/etc/a"}, true},
+		{"/etc/a", files.Block{Path: "/etc/a", Name: "x"}, false},
+		{"/etc/a", kernel.SysctlFile{Path: "/etc/a"}, false},
+		{"/opt/cni", files.Program{Name: "cni", Path: "/opt/cni", Commands: []string{"bridge"}}, false},
+		{"/opt/bridge", files.Program{Name: "cni", Path: "/opt/cni", Commands: []string{"bridge"}}, false},
+		{agent.InventoryFile, files.NewFile("/etc/b", "ours"), false},
+		{agent.Dir + "/x", files.NewFile("/etc/b", "ours"), false},
+	} {
+		for _, first := range []bool{true, false} {
+			m := clustertest.Model(t)
+			m.Files = []cluster.File{{File: v1alpha1.File{Path: c.path}}, {File: v1alpha1.File{Path: "/etc/mine"}}}
+			mine := files.NewFile("/etc/mine", "the user's")
+			steps := []plan.Step{
+				{StepID: plan.StepID{Host: "c1", Name: hostprep.Step},
+					Resources: []resource.Resource{files.NewFile(c.path, "the user's"), mine}},
+				{StepID: plan.StepID{Host: "c1", Name: "ours"}, Resources: []resource.Resource{c.ours}},
+				{StepID: plan.StepID{Host: "c2", Name: hostprep.Step}, Resources: []resource.Resource{mine}},
+			}
+			if !first {
+				slices.Reverse(steps)
+			}
+			steps, problems := all.DropConflictingFiles(m, steps)
+			left := map[string]int{}
+			for _, s := range steps {
+				left[s.Host+" "+s.Name] = len(s.Resources)
+			}
+			users, told := 1, 1
+			if c.free {
+				users, told = 2, 0
+			}
+			if left["c1 ours"] != 1 || left["c1 "+hostprep.Step] != users || left["c2 "+hostprep.Step] != 1 ||
+				len(problems) != told {
+				t.Errorf("%s and %s: %v, %v", c.path, c.ours.ID(), left, problems)
+			}
+			if told == 1 && len(problems) == 1 && (problems[0].Host != "c1" || !problems[0].Blocks ||
+				!strings.Contains(problems[0].Message, c.path)) {
+				t.Errorf("%s and %s: %+v", c.path, c.ours.ID(), problems[0])
+			}
+			if err := plan.Check(steps, nil); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

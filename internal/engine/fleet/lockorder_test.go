@@ -1,0 +1,15 @@
+package fleet
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestLocksAreTakenInTheOrderOfAddresses(t *testing.T) {
+	all := []string{"b.example", "10.0.0.10", "10.0.0.9", "a.example", "fd00::1"}
+	slices.SortFunc(all, compareAddresses)
+	if got := strings.Join(all, " "); got != "10.0.0.9 10.0.0.10 fd00::1 a.example b.example" {
+		t.Error(got)
+	}
+}
