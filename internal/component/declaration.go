@@ -14,6 +14,8 @@ import (
 // Component declares one part of a cluster, with everything that other parts need to know about it. Fields that do not
 // apply are nil.
 type Component struct {
+	// Name identifies the component in the list of all components. It is required and unique.
+	Name string
 	// Steps returns the component's steps, and findings that may block them. It is required.
 	Steps func(Context) ([]plan.Step, []plan.Finding)
 	// PreparesHosts marks a component whose steps need neither the cluster's keys nor a reachable control plane.

@@ -1,11 +1,9 @@
 package all
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/addon/metricsserver"
@@ -13,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/backups"
-	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
@@ -45,14 +42,32 @@ func Standard(b *bundle.Bundle) Components {
 // list is the same for every Input; only the components' steps differ.
 func (w Input) contents() component.List {
 	return component.List{
-		hostprep.Component(), timesync.Component(hostprep.Provides), mounts.Component(),
-		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
-		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
-		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),
-		registry.Component(), {Steps: clusterObjects}, {Steps: authority.ObjectSteps},
-		{Steps: node.Steps}, {Steps: removalSteps}, backups.Component(), approver.Component(),
-		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
-		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(), renewals.Component(),
+		hostprep.Component(),
+		timesync.Component(hostprep.Provides),
+		mounts.Component(),
+		kubelet.BinariesComponent(),
+		runtime.Component(),
+		authority.Component(),
+		loadbalancer.Component(),
+		nodelocaldns.Component(),
+		kubelet.Component(),
+		etcd.Component(),
+		etcd.ExternalComponent(w.External),
+		controlplane.Component(),
+		monitoring.Component(),
+		registry.Component(),
+		clusterObjects(),
+		authority.ObjectsComponent(),
+		node.Component(),
+		leave.Component(),
+		backups.Component(),
+		approver.Component(),
+		kubeproxy.DefaultModeComponent(),
+		kubeproxy.Component(),
+		network.Component(),
+		dns.Component(),
+		metricsserver.Component(),
+		renewals.Component(),
 	}
 }
 
@@ -81,44 +96,6 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	omitted.note(c, timers, failed)
 	steps = slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c))
 	return steps, slices.Concat(problems, wrong, failed)
-}
-
-// removalSteps returns the steps that remove departing hosts. Workers are removed in batches of a tenth of the
-// cluster's hosts.
-func removalSteps(c component.Context) ([]plan.Step, []plan.Finding) {
-	return leave.Steps(leave.Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
-}
-
-// clusterObjects returns the steps for the API objects from which kubeadm reads the configuration of other components.
-func clusterObjects(c component.Context) ([]plan.Step, []plan.Finding) {
-	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
-	configuration, err := kubelet.Configuration(c.Cluster)
-	if err != nil {
-		return nil, blocks(fmt.Errorf("cannot generate the kubelet configuration: %w", err))
-	}
-	own, err := programs(c.Cluster)
-	if err != nil {
-		return nil, blocks(err)
-	}
-	return clusterobjects.Steps(clusterobjects.Input{Context: c, Programs: own, KubeletConfig: []byte(configuration),
-		Left: notReset(c)})
-}
-
-// notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
-func notReset(c component.Context) []string {
-	var list []string
-	for name, h := range inventory.Merged(c.Hosts) {
-		if h.Left && c.Cluster.Host(name) == nil {
-			list = append(list, name)
-		}
-	}
-	for _, l := range c.Leaving {
-		if l.Host == nil {
-			list = append(list, l.Name)
-		}
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
 }
 
 // Declared returns the components for code that needs their health checks, ports and workloads, but no steps.

@@ -9,6 +9,7 @@ import (
 // Component returns the component that approves kubelet serving certificates.
 func Component() component.Component {
 	return component.Component{
+		Name:     "certificate approver",
 		Steps:    Steps,
 		Images:   component.OnNodes("kubewright-approver"),
 		Rollouts: rollouts,

@@ -12,6 +12,7 @@ import (
 // Component returns the component for scheduled backups.
 func Component() component.Component {
 	return component.Component{
+		Name:    "backups",
 		Steps:   Steps,
 		Reports: reports,
 	}

@@ -13,6 +13,7 @@ import (
 // Component returns the component for the API server, the controller manager and the scheduler.
 func Component() component.Component {
 	return component.Component{
+		Name:      "control plane",
 		Steps:     Steps,
 		Ports:     ports,
 		Probes:    probes,

@@ -17,6 +17,7 @@ import (
 // Component returns the component for the main etcd and the events etcd.
 func Component() component.Component {
 	return component.Component{
+		Name:  "etcd",
 		Steps: Steps,
 		Ports: ports,
 		Images: component.On(func(c *cluster.Cluster, h v1alpha1.Host) bool {
@@ -25,6 +26,11 @@ func Component() component.Component {
 		Reports:   reports,
 		Withholds: withholds,
 	}
+}
+
+// ExternalComponent returns the component that connects the control plane to an external etcd in the observed state.
+func ExternalComponent(observed External) component.Component {
+	return component.Component{Name: "external etcd", Steps: observed.Steps}
 }
 
 // withholds keeps an unreachable member from lowering the quorum that other steps wait for.

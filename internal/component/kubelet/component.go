@@ -11,10 +11,16 @@ import (
 // Component returns the kubelet component.
 func Component() component.Component {
 	return component.Component{
+		Name:   "kubelet",
 		Steps:  Steps,
 		Ports:  ports,
 		Probes: probes,
 	}
+}
+
+// BinariesComponent returns the component that installs the Kubernetes binaries, which need no running cluster.
+func BinariesComponent() component.Component {
+	return component.Component{Name: "Kubernetes binaries", Steps: ProgramSteps, PreparesHosts: true}
 }
 
 // ports returns the kubelet's health port and its port for logs, exec and metrics. The latter is not opened for a

@@ -14,6 +14,7 @@ import (
 // Component returns the kube-proxy component.
 func Component() component.Component {
 	return component.Component{
+		Name:     "kube-proxy",
 		Steps:    Steps,
 		Ports:    ports,
 		Images:   component.OnNodes("kube-proxy"),
@@ -22,6 +23,11 @@ func Component() component.Component {
 		Tables:   []string{"ip kube-proxy", "ip6 kube-proxy"},
 		Chains:   []string{"KUBE-"}, // includes the kubelet's chains
 	}
+}
+
+// DefaultModeComponent returns the component that records kube-proxy's default mode on the hosts.
+func DefaultModeComponent() component.Component {
+	return component.Component{Name: "default mode of kube-proxy", Steps: DefaultModeSteps, PreparesHosts: true}
 }
 
 // ports returns the ports for metrics, for health checks by external load balancers, and for NodePort Services. A

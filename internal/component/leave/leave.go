@@ -29,6 +29,17 @@ const (
 	Ended = "etcd leaves"
 )
 
+// Component returns the component that removes departing hosts. Workers are removed in batches of a tenth of the
+// cluster's hosts.
+func Component() component.Component {
+	return component.Component{
+		Name: "removal of hosts",
+		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
+			return Steps(Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
+		},
+	}
+}
+
 // Input holds the data from which the steps are built.
 type Input struct {
 	component.Context

@@ -13,6 +13,7 @@ import (
 // Component returns the component for the API endpoint.
 func Component() component.Component {
 	return component.Component{
+		Name:     "load balancers",
 		Steps:    Steps,
 		Ports:    ports,
 		Packages: packages,

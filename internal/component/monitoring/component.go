@@ -13,7 +13,7 @@ import (
 
 // Component returns the metrics proxy component.
 func Component() component.Component {
-	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
+	return component.Component{Name: "metrics proxy", Steps: Steps, Ports: ports, Probes: probes}
 }
 
 // wanted reports whether h runs the metrics proxy.

@@ -19,7 +19,9 @@ import (
 const Step = "mounts"
 
 // Component returns the component that checks mounts as part of host preparation.
-func Component() component.Component { return component.Component{Steps: Steps, PreparesHosts: true} }
+func Component() component.Component {
+	return component.Component{Name: "mounts", Steps: Steps, PreparesHosts: true}
+}
 
 // Steps returns a step for each reachable host with state directories, and a blocking finding for each missing mount.
 // The step belongs to no group, because it restarts nothing.

@@ -13,6 +13,7 @@ import (
 // Component returns the Pod network component, which uses the plugin selected in the cluster file.
 func Component() component.Component {
 	return component.Component{
+		Name:     "Pod network",
 		Steps:    Steps,
 		Ports:    ports,
 		Images:   images,

@@ -26,6 +26,11 @@ func StepOf(host string) string { return "node " + host }
 // constants).
 const noBalancerLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
 
+// Component returns the component that manages Node objects and drains nodes.
+func Component() component.Component {
+	return component.Component{Name: "nodes", Steps: Steps}
+}
+
 // Steps returns the steps for each reachable node.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step

@@ -14,7 +14,7 @@ import (
 
 // Component returns the component for the cluster's own registry.
 func Component() component.Component {
-	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
+	return component.Component{Name: "image registry", Steps: Steps, Ports: ports, Probes: probes}
 }
 
 func ports(in component.Context, h v1alpha1.Host) []component.Port {

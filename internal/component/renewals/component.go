@@ -15,6 +15,7 @@ import (
 // builds them.
 func Component() component.Component {
 	return component.Component{
+		Name:   "certificate renewal",
 		Steps:  func(component.Context) ([]plan.Step, []plan.Finding) { return nil, nil },
 		Ports:  ports,
 		Probes: probes,

@@ -13,6 +13,7 @@ import (
 // Component returns the container runtime component, which also loads the images of all components.
 func Component() component.Component {
 	return component.Component{
+		Name:          "container runtime",
 		PreparesHosts: true,
 		Steps:         Steps,
 		Packages:      packages,

@@ -13,6 +13,7 @@ import (
 // Component returns the time synchronization component. provides reports whether a bundle has packages for a host.
 func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Component {
 	return component.Component{
+		Name:          "time synchronization",
 		PreparesHosts: true,
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
 			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})

@@ -9,6 +9,7 @@ import (
 // Component returns the CoreDNS component.
 func Component() component.Component {
 	return component.Component{
+		Name:     "CoreDNS",
 		Steps:    Steps,
 		Images:   component.OnNodes("coredns"),
 		Rollouts: rollouts,

@@ -12,6 +12,7 @@ import (
 // Component returns the metrics-server component.
 func Component() component.Component {
 	return component.Component{
+		Name:     "metrics-server",
 		Steps:    Steps,
 		Ports:    ports,
 		Images:   component.On(mayRun, "metrics-server"),

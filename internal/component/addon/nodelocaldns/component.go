@@ -14,7 +14,7 @@ import (
 
 // Component returns the node-local DNS cache component.
 func Component() component.Component {
-	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
+	return component.Component{Name: "node-local DNS cache", Steps: Steps, Ports: ports, Probes: probes}
 }
 
 func wanted(c *cluster.Cluster, h v1alpha1.Host) bool {

@@ -1,0 +1,50 @@
+package all
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// clusterObjects returns the component for the API objects from which kubeadm reads the configuration of other
+// components. It is assembled here because components do not import each other.
+func clusterObjects() component.Component {
+	return component.Component{Name: "cluster objects", Steps: clusterObjectSteps}
+}
+
+// clusterObjectSteps collects the configuration of other components, and returns the steps that publish it.
+func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
+	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
+	configuration, err := kubelet.Configuration(c.Cluster)
+	if err != nil {
+		return nil, blocks(fmt.Errorf("cannot generate the kubelet configuration: %w", err))
+	}
+	own, err := programs(c.Cluster)
+	if err != nil {
+		return nil, blocks(err)
+	}
+	return clusterobjects.Steps(clusterobjects.Input{Context: c, Programs: own, KubeletConfig: []byte(configuration),
+		Left: notReset(c)})
+}
+
+// notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
+func notReset(c component.Context) []string {
+	var list []string
+	for name, h := range inventory.Merged(c.Hosts) {
+		if h.Left && c.Cluster.Host(name) == nil {
+			list = append(list, name)
+		}
+	}
+	for _, l := range c.Leaving {
+		if l.Host == nil {
+			list = append(list, l.Name)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
