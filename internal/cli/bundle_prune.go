@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newBundlePrune(f *bundleFlags) *cobra.Command {
@@ -78,8 +79,8 @@ func (f *bundleFlags) showUnneeded(w io.Writer, u *bundle.Unneeded, what string)
 		fmt.Fprintf(w, "unused build output: %s\n", n)
 	}
 	if u.Left > 0 {
-		fmt.Fprintf(w, "left by interrupted commands: %s\n", count(u.Left, "file"))
+		fmt.Fprintf(w, "left by interrupted commands: %s\n", words.Count(u.Left, "file"))
 	}
-	_, err := fmt.Fprintf(w, "%s; %s %s\n", count(u.Blobs, "blob"), size(u.Bytes), what)
+	_, err := fmt.Fprintf(w, "%s; %s %s\n", words.Count(u.Blobs, "blob"), size(u.Bytes), what)
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newBundleVerify(f *bundleFlags) *cobra.Command {
@@ -39,22 +41,14 @@ bundle import".`,
 					fmt.Fprintln(c.OutOrStdout(), fault)
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s, %d blobs, %s: %d missing or damaged\n",
-					count(len(v.Bundles), "bundle"), v.Blobs, size(v.Bytes), len(v.Faults))
+					words.Count(len(v.Bundles), "bundle"), v.Blobs, size(v.Bytes), len(v.Faults))
 			}
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
 					"%s missing or damaged in store %s: to repair it, build or import the bundles again",
-					count(len(v.Faults), "blob"), store.Dir())
+					words.Count(len(v.Faults), "blob"), store.Dir())
 			}
 			return nil
 		},
 	}
-}
-
-// count formats a number with a singular or plural noun, such as "1 host" or "2 hosts".
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

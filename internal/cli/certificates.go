@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newCertificates(components Components) *cobra.Command {
@@ -162,6 +163,9 @@ func keyHint(id string) string {
 	return fmt.Sprintf(" (key %.8s)", id)
 }
 
+// maxHosts is the number of hosts that are named for each problem with certificates.
+const maxHosts = 20
+
 // certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
 func certificateProblems(list status.CertificateList) string {
 	on := map[string][]string{}
@@ -179,7 +183,7 @@ func certificateProblems(list status.CertificateList) string {
 	}
 	text := ""
 	for _, problem := range slices.Sorted(maps.Keys(on)) {
-		text += paragraph(problem + ", on " + fewNames(slices.Compact(on[problem])))
+		text += paragraph(problem + ", on " + words.List(slices.Compact(on[problem]), maxHosts))
 	}
 	// Limit the number of unreachable hosts whose error is shown. The errors contain addresses, so they cannot be
 	// merged.
@@ -189,7 +193,7 @@ func certificateProblems(list status.CertificateList) string {
 		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])
 	}
 	if len(unknown) > reasons {
-		text += paragraph("Error: also cannot read the certificates of " + fewNames(unknown[reasons:]))
+		text += paragraph("Error: also cannot read the certificates of " + words.List(unknown[reasons:], maxHosts))
 	}
 	if text == "" {
 		return ""

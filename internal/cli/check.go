@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newCheck(components Components) *cobra.Command {
@@ -221,9 +221,5 @@ func checkedHostNames(checks []doctor.Check) string {
 			names = append(names, c.Host)
 		}
 	}
-	const most = 5
-	if more := len(names) - most; more > 1 {
-		names = append(names[:most], fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return words.List(names, 5)
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // clusterFile is the default name of the cluster file.
@@ -299,7 +300,7 @@ func (w *clusterSession) limit(host string, planes bool) error {
 		for _, h := range w.cluster.Hosts {
 			names = append(names, h.Name)
 		}
-		return usageError{fmt.Errorf("host %s is not in the cluster file; its hosts are %s", host, fewNames(names))}
+		return usageError{fmt.Errorf("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))}
 	}
 	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
 		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))

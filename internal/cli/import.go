@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/importer"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newImport() *cobra.Command {
@@ -133,7 +134,7 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 		err = writeJSON(out, r)
 	} else {
 		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", r.Summary(), r.File,
-			count(r.Count(importer.Carried), "key"), r.Source, r.Count(importer.NotCarried),
+			words.Count(r.Count(importer.Carried), "key"), r.Source, r.Count(importer.NotCarried),
 			r.Count(importer.NotNeeded), reflow("Warning: "+r.Warning, helpColumns))
 	}
 	if err != nil || len(r.Problems) == 0 {

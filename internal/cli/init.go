@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newInit() *cobra.Command {
@@ -89,7 +90,7 @@ configuration:
 			} else if err = writeNew(file, []byte(text)); err == nil {
 				_, err = fmt.Fprintf(c.OutOrStdout(),
 					"%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file, in.Name,
-					count(draft.Machines(in.Hosts), "host"), fileArgument(file))
+					words.Count(draft.Machines(in.Hosts), "host"), fileArgument(file))
 			}
 			if err == nil && len(unreachable) > 0 {
 				err = fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",

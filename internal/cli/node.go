@@ -3,11 +3,11 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newNode(components Components) *cobra.Command {
@@ -34,6 +34,9 @@ kubeconfig.
 	return c
 }
 
+// maxNames is the number of host names that an error message lists.
+const maxNames = 20
+
 // unknownNode converts an UnknownNodeError to a usage error that lists the existing nodes. It returns other errors
 // unchanged.
 func unknownNode(err error) error {
@@ -44,14 +47,5 @@ func unknownNode(err error) error {
 	case len(unknown.Known) == 0:
 		return usageError{fmt.Errorf("%w; the cluster has no nodes yet", err)}
 	}
-	return usageError{fmt.Errorf("%w; existing nodes: %s", err, fewNames(unknown.Known))}
-}
-
-// fewNames joins names with commas. It truncates a long list and adds the number of omitted names.
-func fewNames(names []string) string {
-	const most = 20
-	if more := len(names) - most; more > 1 {
-		names = append(names[:most:most], fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return usageError{fmt.Errorf("%w; existing nodes: %s", err, words.List(unknown.Known, maxNames))}
 }

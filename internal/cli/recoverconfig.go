@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newRecoverConfig() *cobra.Command {
@@ -143,7 +144,7 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"%s: cluster %s, %s, %s. To compare it with the cluster, run:\n\n  kubewright plan%s\n",
-		out, spec.Name, count(len(spec.Hosts), "host"), when, fileArgument(out))
+		out, spec.Name, words.Count(len(spec.Hosts), "host"), when, fileArgument(out))
 	return err
 }
 

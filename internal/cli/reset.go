@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newReset(components Components) *cobra.Command {
@@ -69,7 +70,7 @@ resume.`,
 				if forget {
 					done = "forgotten"
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s %s in %s.\n", count(len(names), "host"), done,
+				fmt.Fprintf(c.OutOrStdout(), "%s %s in %s.\n", words.Count(len(names), "host"), done,
 					ui.Seconds(time.Since(start)))
 			}
 			return err
@@ -95,7 +96,7 @@ func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm 
 				"unknown host %s: it is neither in the cluster file nor a former host of this cluster", name)}
 		}
 	}
-	all, hosts := strings.Join(names, ", "), count(len(names), "host")
+	all, hosts := strings.Join(names, ", "), words.Count(len(names), "host")
 	question := fmt.Sprintf(
 		"Remove everything that Kubewright installed from %s? Containers and images on %s will be deleted.", all, hosts)
 	if forget {

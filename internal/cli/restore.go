@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newRestore(components Components) *cobra.Command {
@@ -173,12 +174,8 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 // showObjects prints the number of objects and the names of the first few.
 func showObjects(out io.Writer, what string, o backup.Objects) {
 	fmt.Fprintf(out, "%s: %d.\n", what, o.Count)
-	const most = 20
-	for _, name := range o.Named[:min(most, len(o.Named))] {
-		fmt.Fprintf(out, "  %s\n", name)
-	}
-	if more := len(o.Named) - most; more > 0 {
-		fmt.Fprintf(out, "  and %d more\n", more)
+	for _, line := range words.Truncate(o.Named, 20) {
+		fmt.Fprintf(out, "  %s\n", line)
 	}
 }
 

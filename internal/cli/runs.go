@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/picture"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newRuns() *cobra.Command {
@@ -149,8 +150,8 @@ const shownResources = 3
 func showRun(c *cobra.Command, id string, r run.Report) error {
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
-	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", count(r.Hosts, "host"), count(r.Done, "step"),
-		r.Failed, r.Skipped, count(r.Rounds, "round"))
+	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"), words.Count(r.Done, "step"),
+		r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
 	for _, v := range r.Failures {
 		fmt.Fprintln(w, ui.Line(v))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/sizing"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // sizeFlags holds the flags of the size command.
@@ -212,7 +213,7 @@ func exampleHosts(name string, n int, first netip.Addr) draft.Host {
 func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file string) error {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "# "+format+"\n", args...) }
-	line("Minimum sizes for %s, with at most %s each:", count(s.Nodes, "node"), count(pods, "Pod"))
+	line("Minimum sizes for %s, with at most %s each:", words.Count(s.Nodes, "node"), words.Count(pods, "Pod"))
 	line("  control planes   %d, each with %d CPUs and %d GB of memory", s.ControlPlanes, s.ControlPlane.CPUs,
 		s.ControlPlane.Memory)
 	if s.EtcdHosts == 0 {

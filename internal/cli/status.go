@@ -14,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newStatus(components Components) *cobra.Command {
@@ -195,7 +196,7 @@ func endpointText(e status.EndpointStatus) string {
 				unknown++
 			}
 		}
-		text += fmt.Sprintf("; an API server %s %d of %s", part.how, healthy, count(len(part.list), part.what))
+		text += fmt.Sprintf("; an API server %s %d of %s", part.how, healthy, words.Count(len(part.list), part.what))
 		if unknown > 0 {
 			text += fmt.Sprintf(", %d unknown", unknown)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newSupportBundle(components Components) *cobra.Command {
@@ -75,7 +76,7 @@ runs the same disk and network tests as "kubewright check".`,
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(),
 				"Wrote %s (%s, %d files, %s redacted). Review it before you share it.\n",
-				out, size(int64(len(content))), a.files, count(a.removed, "possible secret"))
+				out, size(int64(len(content))), a.files, words.Count(a.removed, "possible secret"))
 			return err
 		},
 	}
@@ -105,7 +106,7 @@ func gather(ctx context.Context, a *archive, w *clusterSession, in input) error 
 	}
 	hosts, missing := w.Facts()
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
-		count(len(hosts), "host"))})
+		words.Count(len(hosts), "host"))})
 	logs := make([][]archiveFile, len(w.cluster.Hosts))
 	var gathering errgroup.Group
 	gathering.SetLimit(logConcurrency)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newValidate() *cobra.Command {
@@ -62,7 +63,7 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			if err != nil {
 				return err
 			}
-			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, cluster.Name, count(len(cluster.Hosts), "host"))
+			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, cluster.Name, words.Count(len(cluster.Hosts), "host"))
 			if complete {
 				if text, err = draft.Complete(cluster); err != nil {
 					return err

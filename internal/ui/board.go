@@ -2,7 +2,6 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -189,12 +188,4 @@ func permanentRows(v event.Event) []Row {
 		return []Row{{plainText(Line(v), true), false}}
 	}
 	return nil
-}
-
-// count formats a number with a noun: "1 step", "2 steps".
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

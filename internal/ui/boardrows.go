@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // hostState classifies a host for the live progress display.
@@ -88,14 +90,14 @@ func (b *board) head(now time.Time) string {
 	var parts []string
 	switch {
 	case b.interrupted:
-		parts = append(parts, "interrupted, waiting for "+count(active, "step")+" to finish")
+		parts = append(parts, "interrupted, waiting for "+words.Count(active, "step")+" to finish")
 	case b.round == 0 && connects > 0:
 		parts = append(parts, "connecting to hosts")
 	case b.round == 0:
 		parts = append(parts, "inspecting hosts")
 	}
 	if b.round > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %s done", b.done, count(b.total, "step")))
+		parts = append(parts, fmt.Sprintf("%d of %s done", b.done, words.Count(b.total, "step")))
 	}
 	for _, n := range []struct {
 		n    int

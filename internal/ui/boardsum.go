@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the
@@ -126,7 +127,7 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 		if len(shown) == 0 {
 			what = "condition"
 		}
-		texts = append(texts, fmt.Sprintf("%d for %s", left, count(len(groups)-len(shown), what)))
+		texts = append(texts, fmt.Sprintf("%d for %s", left, words.Count(len(groups)-len(shown), what)))
 	}
 	return texts
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 //go:embed picture.html
@@ -109,7 +110,7 @@ type compared struct {
 
 func describe(id string, t *run.Timeline) pageData {
 	r := t.Report()
-	hosts := count(len(t.Hosts), "host")
+	hosts := words.Count(len(t.Hosts), "host")
 	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
 		hosts += fmt.Sprintf(", %d of them never reached", unmet)
 	}
@@ -117,9 +118,9 @@ func describe(id string, t *run.Timeline) pageData {
 		ID: id, What: cmp.Or(r.What, "a run"), Outcome: r.Outcome, Elapsed: "after " + ui.Seconds(r.Elapsed),
 		Began:  r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
 		Failed: r.Outcome == "failed", Error: r.Error,
-		Counts: fmt.Sprintf("%s · %s done, %d failed, %d skipped · %s", hosts, count(r.Done, "step"), r.Failed,
-			r.Skipped, count(r.Rounds, "round")),
-		Chart: draw(t), Compared: compare(t), NotBegun: count(r.Skipped, "step"),
+		Counts: fmt.Sprintf("%s · %s done, %d failed, %d skipped · %s", hosts, words.Count(r.Done, "step"), r.Failed,
+			r.Skipped, words.Count(r.Rounds, "round")),
+		Chart: draw(t), Compared: compare(t), NotBegun: words.Count(r.Skipped, "step"),
 	}
 	if r.Outcome == "done" {
 		d.Elapsed = "in " + ui.Seconds(r.Elapsed)
@@ -173,7 +174,7 @@ func skipped(t *run.Timeline) []string {
 		for _, s := range h.Skipped {
 			steps = append(steps, plan.DisplayName(s.Step))
 		}
-		line := h.Name + ": " + listNames(steps)
+		line := h.Name + ": " + words.Join(steps, maxNames)
 		if why := h.Skipped[0].Message; why != "" {
 			line += " (" + why + ")"
 		}
@@ -197,7 +198,7 @@ func failures(r run.Report) []failure {
 	var all []failure
 	for _, a := range order {
 		slices.SortFunc(hosts[a], compareNames)
-		where := listNames(hosts[a])
+		where := words.Join(hosts[a], maxNames)
 		if a.step != "" {
 			where += ": " + plan.DisplayName(a.step)
 		}
@@ -293,21 +294,6 @@ func compare(t *run.Timeline) []compared {
 			ui.Seconds(last(name).Elapsed), last(name).Host})
 	}
 	return all
-}
-
-// listNames joins up to maxNames names and counts the rest.
-func listNames(names []string) string {
-	if more := len(names) - maxNames; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
-	}
-	return strings.Join(names, ", ")
-}
-
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }
 
 func times(n int) string {

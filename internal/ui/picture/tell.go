@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // connecting is the step name that a timeline gives to a connection attempt.
@@ -76,13 +77,13 @@ func hostTooltip(h *run.HostTimeline) string {
 		}
 	}
 	if slowest != nil {
-		lines = append(lines, fmt.Sprintf("%s, the last ended at %s", count(len(h.Steps), "step"),
+		lines = append(lines, fmt.Sprintf("%s, the last ended at %s", words.Count(len(h.Steps), "step"),
 			ui.Seconds(ended(h))))
 		lines = append(lines, fmt.Sprintf("longest step: %s, %s", plan.DisplayName(slowest.Step),
 			ui.Seconds(slowest.Elapsed)))
 	}
 	if len(h.Skipped) > 0 {
-		lines = append(lines, count(len(h.Skipped), "step")+" skipped")
+		lines = append(lines, words.Count(len(h.Skipped), "step")+" skipped")
 	}
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		if s.State == run.Failed {
