@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -53,7 +54,7 @@ resume.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !f.force && consent.name != "" {
-				return usageError{errors.New("--cluster requires --force")}
+				return cmdline.Usagef("--cluster requires --force")
 			}
 			in, err := readInput(c, args, true)
 			if err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 // terminalInput returns standard input, and reports whether it is a terminal that can answer prompts.
@@ -20,10 +22,10 @@ func terminalInput(c *cobra.Command) (*os.File, bool) {
 // requireInteractive returns a usage error if the command cannot prompt. Commands call it before they do any work.
 func requireInteractive(c *cobra.Command, output string) error {
 	if output == "json" {
-		return usageError{errors.New("cannot prompt with --output json: pass --yes")}
+		return cmdline.Usagef("cannot prompt with --output json: pass --yes")
 	}
 	if _, ok := terminalInput(c); !ok {
-		return usageError{fmt.Errorf("%w: pass --yes", errNonInteractive)}
+		return cmdline.Usagef("%w: pass --yes", errNonInteractive)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -48,8 +49,8 @@ Exits with 1 if any host still accepts no key.`,
   kubewright authorize --password-command 'pass show hosts/$KUBEWRIGHT_HOST'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
+			if err := cmdline.CheckOutput(f.output); err != nil {
+				return err
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {

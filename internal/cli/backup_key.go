@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -58,8 +59,8 @@ example after the first apply, use --record-signer.`,
 // createBackupKey writes a new key file, and returns its public part.
 func createBackupKey(path string) (string, error) {
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		return "", usageError{fmt.Errorf(
-			"%s already exists and is not overwritten, because backups may depend on the key in it; choose another file name", path)}
+		return "", cmdline.Usagef(
+			"%s already exists and is not overwritten, because backups may depend on the key in it; choose another file name", path)
 	}
 	key, err := pki.NewBackupKey()
 	if err != nil {
@@ -80,14 +81,14 @@ func recordCommand(path string) string { return `"kubewright backup key ` + path
 func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	target, err := filepath.EvalSymlinks(path) // Replace the target of a symlink, not the link itself.
 	if err != nil {
-		return usageError{err}
+		return cmdline.Usage(err)
 	}
 	content, err := os.ReadFile(target)
 	if err != nil {
-		return usageError{err}
+		return cmdline.Usage(err)
 	}
 	if _, err := backup.ParseKeyFile(content); err != nil {
-		return usageError{fmt.Errorf("%s: %w", path, err)}
+		return cmdline.Usagef("%s: %w", path, err)
 	}
 	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
 		signer, err := operation.BackupSigner(c.Context(), w.Session)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
@@ -39,7 +40,7 @@ To restore a single object, use "kubewright backup recover".`,
 			args, command = args[:at], args[at:]
 		}
 		if len(args) > 1 {
-			return usageError{fmt.Errorf("expected at most one backup name; put the command after --")}
+			return cmdline.Usagef("expected at most one backup name; put the command after --")
 		}
 		if len(command) == 0 {
 			shell := os.Getenv("SHELL")
@@ -91,10 +92,10 @@ func runWith(ctx context.Context, c *cobra.Command, command []string, variable s
 	p.Env = append(os.Environ(), variable)
 	err := p.Run()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
-		return usageError{err}
+		return cmdline.Usage(err)
 	}
 	if ended, is := errors.AsType[*exec.ExitError](err); is {
-		return exitError{ended.ExitCode()}
+		return cmdline.ExitError{Code: ended.ExitCode()}
 	}
 	return err
 }

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -31,7 +31,7 @@ requests its original volume; whether that volume still exists depends on your s
 	c.RunE = func(c *cobra.Command, args []string) error {
 		kind, name, ok := strings.Cut(args[0], "/")
 		if !ok || kind == "" || name == "" {
-			return usageError{errors.New("expected KIND/NAME, such as deployment/web")}
+			return cmdline.Usagef("expected KIND/NAME, such as deployment/web")
 		}
 		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
 			made, err := operation.RecoverObject(c.Context(), w.Session, *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,

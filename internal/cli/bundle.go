@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 // bundleFlags holds the flags shared by all bundle commands.
@@ -40,10 +41,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
-			}
-			return nil
+			return cmdline.CheckOutput(f.output)
 		},
 	}
 	p := c.PersistentFlags()

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 func newBundleExport(f *bundleFlags) *cobra.Command {
@@ -87,7 +87,7 @@ Content shared by several bundles is written once. The file appears only when it
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
 		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
-			return 0, usageError{errors.New("standard output is a terminal: redirect it, or specify a file with --file")}
+			return 0, cmdline.Usagef("standard output is a terminal: redirect it, or specify a file with --file")
 		}
 		return 0, write(stdout)
 	}

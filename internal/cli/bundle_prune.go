@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -45,7 +46,7 @@ that command to finish.`,
 				}
 				err := ask(c, "Remove this data?", errors.New("nothing was removed"))
 				if errors.Is(err, errNonInteractive) {
-					return usageError{fmt.Errorf("%w: pass --yes, or --dry-run to preview", err)}
+					return cmdline.Usagef("%w: pass --yes, or --dry-run to preview", err)
 				}
 				if err != nil {
 					return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle/push"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
@@ -98,7 +99,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 // ownRegistry returns the cluster's own registry as the push target.
 func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, err error) {
 	if f.ca+f.username != "" || f.passwordStdin {
-		return to, usageError{errors.New("--ca, --username and --password-stdin require HOST/PROJECT")}
+		return to, cmdline.Usagef("--ca, --username and --password-stdin require HOST/PROJECT")
 	}
 	in, err := readInput(c, []string{f.file}, false)
 	if err != nil {
@@ -109,8 +110,8 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, err
 	}
 	if !spec.HasRegistry() {
-		return to, usageError{fmt.Errorf("no host in %s has the registry role: add one, or push to another "+
-			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)}
+		return to, cmdline.Usagef("no host in %s has the registry role: add one, or push to another "+
+			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)
 	}
 	w, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {
@@ -138,20 +139,20 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	to, err := push.ParseTarget(args[0])
 	switch {
 	case strings.HasSuffix(args[0], ".yaml") || strings.HasSuffix(args[0], ".yml"):
-		return to, usageError{errors.New("expected HOST/PROJECT: pass a cluster file with --file")}
+		return to, cmdline.Usagef("expected HOST/PROJECT: pass a cluster file with --file")
 	case err != nil:
-		return to, usageError{err}
+		return to, cmdline.Usage(err)
 	case c.Flags().Changed("file") || f.saveCA != "":
-		return to, usageError{errors.New("--file and --save-ca apply only to the cluster's own registry: omit HOST/PROJECT")}
+		return to, cmdline.Usagef("--file and --save-ca apply only to the cluster's own registry: omit HOST/PROJECT")
 	case f.passwordStdin != (f.username != ""):
-		return to, usageError{errors.New("--username and --password-stdin must be used together")}
+		return to, cmdline.Usagef("--username and --password-stdin must be used together")
 	}
 	if f.ca != "" {
 		if to.CAs, err = os.ReadFile(f.ca); err != nil {
-			return to, usageError{fmt.Errorf("--ca: %w", err)}
+			return to, cmdline.Usagef("--ca: %w", err)
 		}
 		if !x509.NewCertPool().AppendCertsFromPEM(to.CAs) {
-			return to, usageError{fmt.Errorf("--ca: %s contains no PEM certificate", f.ca)}
+			return to, cmdline.Usagef("--ca: %s contains no PEM certificate", f.ca)
 		}
 	}
 	if !f.passwordStdin {
@@ -160,7 +161,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	password, err := io.ReadAll(c.InOrStdin())
 	to.Username, to.Password = f.username, strings.TrimRight(string(password), "\r\n")
 	if err == nil && to.Password == "" {
-		err = usageError{errors.New("--password-stdin: the password is empty")}
+		err = cmdline.Usagef("--password-stdin: the password is empty")
 	}
 	return to, err
 }

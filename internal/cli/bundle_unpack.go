@@ -1,11 +1,10 @@
 package cli
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 func newBundleUnpack(f *bundleFlags) *cobra.Command {
@@ -30,7 +29,7 @@ not manage. To extract images, use any tool that reads OCI image layouts.`,
 			}
 			kind := bundle.Kind(args[1])
 			if kind != bundle.Programs && kind != bundle.Packages {
-				return usageError{fmt.Errorf("%q: expected programs or packages", args[1])}
+				return cmdline.Usagef("%q: expected programs or packages", args[1])
 			}
 			b, err := store.Find(c.Context(), withVersionPrefix(args[0]), platform)
 			if err != nil {

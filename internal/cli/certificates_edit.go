@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/inspect/status"
@@ -34,7 +35,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		names, err := chosen()
 		if err != nil {
-			return usageError{err}
+			return cmdline.Usage(err)
 		}
 		return e.edit(c, func(in input) ([]byte, error) {
 			f := clusterFlags{acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
@@ -50,7 +51,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			}
 			content, notes, err := k.change(in, names, keys)
 			if err != nil {
-				return nil, usageError{err}
+				return nil, cmdline.Usage(err)
 			}
 			for _, note := range notes {
 				fmt.Fprintln(c.ErrOrStderr(), "Note:", note)

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/machines"
 )
@@ -26,20 +27,10 @@ const (
 	exitSignal = 130 // The command was interrupted by a signal.
 )
 
-// exitError carries the exit code of a program run on the user's behalf.
-type exitError struct{ code int }
-
-func (e exitError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
-
 // failedError makes the program exit with exitFailed, regardless of the error that it wraps.
 type failedError struct{ error }
 
 func (e failedError) Unwrap() error { return e.error }
-
-// usageError is an invalid command line.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
 
 // Components returns the components of a cluster that is installed from the given bundle.
 type Components func(b *bundle.Bundle) all.Components
@@ -66,10 +57,10 @@ func Main(args []string, components Components, agent string) int {
 	if err == nil {
 		return 0
 	}
-	// An exitError has already been reported by the command that returned it. Cluster file errors are printed one per
+	// An ExitError has already been reported by the command that returned it. Cluster file errors are printed one per
 	// line, without a prefix.
 	switch {
-	case errors.As(err, &exitError{}):
+	case errors.As(err, &cmdline.ExitError{}):
 	case errors.As(err, &v1alpha1.InvalidError{}):
 		fmt.Fprintln(os.Stderr, err)
 	default:
@@ -83,13 +74,13 @@ func Main(args []string, components Components, agent string) int {
 
 // exitCode returns the exit code for an error.
 func exitCode(err error) int {
-	var exit exitError
+	var exit cmdline.ExitError
 	switch {
 	case errors.As(err, &exit):
-		return exit.code
+		return exit.Code
 	case errors.As(err, &failedError{}):
 		return exitFailed
-	case errors.As(err, &usageError{}), errors.As(err, &machines.InvalidError{}), errors.As(err, &build.InvalidError{}),
+	case errors.As(err, &cmdline.UsageError{}), errors.As(err, &machines.InvalidError{}), errors.As(err, &build.InvalidError{}),
 		errors.As(err, &v1alpha1.InvalidError{}):
 		return exitUsage
 	}

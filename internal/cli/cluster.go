@@ -20,6 +20,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -132,12 +133,10 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	var err error
 	if in.content, err = readFile(c, in.name); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
-			return in,
-				usageError{
-					fmt.Errorf(
-						"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"", clusterFile)}
+			return in, cmdline.Usagef(
+				"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"", clusterFile)
 		}
-		return in, usageError{err}
+		return in, cmdline.Usage(err)
 	}
 	path, err := filepath.Abs(in.name)
 	if err != nil {
@@ -147,9 +146,9 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	saved, ok, err := plan.ParseSaved(in.content)
 	switch {
 	case err != nil:
-		return in, usageError{fmt.Errorf("%s: %w", in.name, err)}
+		return in, cmdline.Usagef("%s: %w", in.name, err)
 	case ok && !plans:
-		return in, usageError{fmt.Errorf("%s is a saved plan; this command needs a cluster file", in.name)}
+		return in, cmdline.Usagef("%s is a saved plan; this command needs a cluster file", in.name)
 	case ok:
 		in.saved, in.content, in.dir = &saved, saved.Content, filepath.Dir(saved.File)
 	}
@@ -167,8 +166,8 @@ func readFile(c *cobra.Command, name string) ([]byte, error) {
 // open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. The doing
 // argument, such as "apply", describes the command in the run history and in the locks on the hosts.
 func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *clusterSession, err error) {
-	if f.output != "" && f.output != "text" && f.output != "json" {
-		return nil, usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
+	if err := cmdline.CheckOutput(cmp.Or(f.output, "text")); err != nil {
+		return nil, err
 	}
 	ctx := c.Context()
 	name := in.name
@@ -194,7 +193,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		}
 	}()
 	if w.cluster, err = cluster.Load(ctx, spec, in.dir); err != nil {
-		return nil, usageError{fmt.Errorf("%s: %w", name, err)}
+		return nil, cmdline.Usagef("%s: %w", name, err)
 	}
 	if f.onlyHost != "" {
 		if err := w.limit(f.onlyHost, f.onlyControlPlanes); err != nil {
@@ -207,7 +206,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	w.apply.File = in.content
 	if f.store != "" {
 		err := f.openBundle(ctx, w, in, &o)
-		if err != nil && (!f.bundleOptional || errors.As(err, &usageError{}) || ctx.Err() != nil) {
+		if err != nil && (!f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil) {
 			return nil, err
 		} else if err != nil {
 			w.noBundle = err.Error()
@@ -288,7 +287,7 @@ func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, s
 		}
 	}
 	if err == nil && !healthy {
-		err = exitError{exitFailed}
+		err = cmdline.ExitError{Code: exitFailed}
 	}
 	return err
 }
@@ -300,7 +299,7 @@ func (w *clusterSession) limit(host string, planes bool) error {
 		for _, h := range w.cluster.Hosts {
 			names = append(names, h.Name)
 		}
-		return usageError{fmt.Errorf("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))}
+		return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
 	}
 	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
 		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))
@@ -325,9 +324,9 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in inp
 	}
 	version := &w.cluster.KubernetesVersion
 	if *version != "" && f.kubernetes != "" && *version != f.kubernetes {
-		return usageError{fmt.Errorf(
+		return cmdline.Usagef(
 			"kubernetesVersion: %s in the cluster file conflicts with --kubernetes %s; remove one of them", *version,
-			f.kubernetes)}
+			f.kubernetes)
 	}
 	if in.saved != nil {
 		*version = in.saved.Kubernetes

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 )
@@ -56,8 +56,8 @@ servers that do not accept connections.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			print, known := endpointFormats()[format]
 			if !known {
-				return usageError{fmt.Errorf("--format %q: expected %s", format,
-					strings.Join(slices.Sorted(maps.Keys(endpointFormats())), " or "))}
+				return cmdline.Usagef("--format %q: expected %s", format,
+					strings.Join(slices.Sorted(maps.Keys(endpointFormats())), " or "))
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
@@ -29,8 +30,8 @@ set there.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeField,
 		RunE: func(c *cobra.Command, args []string) error {
-			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
+			if err := cmdline.CheckOutput(output); err != nil {
+				return err
 			}
 			s, err := clusterSchema()
 			if err != nil {
@@ -43,11 +44,11 @@ set there.`,
 			if content, err := readFile(c, file); err == nil {
 				_ = yaml.Unmarshal(content, &s.file) // reporting errors is left to "kubewright validate"
 			} else if c.Flags().Changed("file") {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			f, err := s.find(path)
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			if output == "json" {
 				return writeJSON(c.OutOrStdout(), f)

@@ -1,10 +1,11 @@
 package cli
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 // addFileFlag adds --file to a command that takes the cluster file as its last argument, so that all commands accept
@@ -19,8 +20,8 @@ func addFileFlag(c *cobra.Command) {
 			return run(c, args)
 		}
 		if args = append(args, *file); check(c, args) != nil {
-			return usageError{fmt.Errorf("two cluster files given (%s and --file %s); specify only one", args[len(args)-2],
-				*file)}
+			return cmdline.Usagef("two cluster files given (%s and --file %s); specify only one", args[len(args)-2],
+				*file)
 		}
 		return run(c, args)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/importer"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -46,15 +47,15 @@ written but does not yet pass "kubewright validate".`,
 			return cobra.MaximumNArgs(2)(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
+			if err := cmdline.CheckOutput(output); err != nil {
+				return err
 			}
 			in.File, in.Output = args[0], append(args, clusterFile)[1]
 			var wrong [2]error
 			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
 			in.Workers, wrong[1] = importedHosts("--worker", workers)
 			if err := cmp.Or(wrong[0], wrong[1], readSource(c, &in)); err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			releases, err := build.Releases(defaultDistro())
 			if err != nil {
@@ -65,7 +66,7 @@ written but does not yet pass "kubewright validate".`,
 			}
 			report, err := importer.Convert(in)
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			return deliverImport(c, report, output == "json")
 		},

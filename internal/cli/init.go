@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/machines"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -58,10 +59,10 @@ configuration:
 		RunE: func(c *cobra.Command, args []string) error {
 			file, args, err := fileAndHosts(out, args, fromMachines || len(hosts) > 0)
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			if fromMachines == (len(args)+len(hosts) > 0) {
-				return usageError{errors.New("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")}
+				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")
 			}
 			if fromMachines {
 				if err := addLocalMachines(c, local, &in); err != nil {
@@ -69,7 +70,7 @@ configuration:
 				}
 			}
 			if in, err = withHosts(in, args, hosts, look); err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
 			var unreachable []string
@@ -167,7 +168,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 
 // fileExistsError returns the usage error for an output file that already exists.
 func fileExistsError(file string) error {
-	return usageError{fmt.Errorf("%s already exists; choose another file name, or - for standard output", file)}
+	return cmdline.Usagef("%s already exists; choose another file name, or - for standard output", file)
 }
 
 // addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
@@ -183,8 +184,8 @@ func addLocalMachines(c *cobra.Command, f *machinesFlags, in *draft.Input) error
 		return err
 	}
 	if len(list) == 0 {
-		return usageError{fmt.Errorf("no machines in set %s; create some with \"kubewright machines up --count 5\"",
-			set.Name())}
+		return cmdline.Usagef("no machines in set %s; create some with \"kubewright machines up --count 5\"",
+			set.Name())
 	}
 	for _, m := range list {
 		in.Hosts = append(in.Hosts, draft.Host{Name: m.Name, Address: m.Address.String()})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
@@ -76,7 +77,7 @@ func draftError(in draft.Input, err error) error {
 		}
 		err = errors.New(strings.Join(slices.Compact(lines), "\n"))
 	}
-	return usageError{err}
+	return cmdline.Usage(err)
 }
 
 // argumentOf returns the command-line argument that caused a problem in a generated file, or else the field's path.

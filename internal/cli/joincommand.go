@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
@@ -38,7 +39,7 @@ Until the token expires, anyone who has it can get a certificate for any node na
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if ttl < minJoinTTL {
-				return usageError{fmt.Errorf("--ttl %s: expected at least %s", ttl, minJoinTTL)}
+				return cmdline.Usagef("--ttl %s: expected at least %s", ttl, minJoinTTL)
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -124,19 +125,19 @@ func loginName() string {
 func (k *kubeconfigFlags) check() error {
 	switch {
 	case k.user == "":
-		return usageError{errors.New("--user must not be empty")}
+		return cmdline.Usagef("--user must not be empty")
 	case slices.Contains(k.groups, mastersGroup):
-		return usageError{fmt.Errorf(
+		return cmdline.Usagef(
 			"--group %s: the API server does not sign certificates for this group, because RBAC cannot restrict "+
-				"its members; for full access, use %s", mastersGroup, adminsGroup)}
+				"its members; for full access, use %s", mastersGroup, adminsGroup)
 	case slices.Contains(k.groups, ""):
-		return usageError{errors.New("--group must not be empty")}
+		return cmdline.Usagef("--group must not be empty")
 	case k.ttl < kubeapi.MinUserTTL:
-		return usageError{fmt.Errorf("--ttl %s: expected at least 10m", k.ttl)}
+		return cmdline.Usagef("--ttl %s: expected at least 10m", k.ttl)
 	}
 	if k.server != "" {
 		if _, err := serverURL(k.server, 0); err != nil {
-			return usageError{fmt.Errorf("--server %q: %w", k.server, err)}
+			return cmdline.Usagef("--server %q: %w", k.server, err)
 		}
 	}
 	return nil

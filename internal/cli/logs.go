@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -46,11 +46,11 @@ If several containers have the same name, the newest one is shown.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if of.Lines < 1 {
-				return usageError{fmt.Errorf("--lines %d: expected at least 1", of.Lines)}
+				return cmdline.Usagef("--lines %d: expected at least 1", of.Lines)
 			}
 			if follow && of.Previous {
-				return usageError{errors.New(
-					"--follow and --previous cannot be used together")}
+				return cmdline.Usagef(
+					"--follow and --previous cannot be used together")
 			}
 			in, err := readInput(c, []string{cmp.Or(file, clusterFile)}, false)
 			if err != nil {

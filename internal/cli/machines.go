@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
@@ -46,8 +47,8 @@ These commands require root and a few Debian packages. "kubewright machines up" 
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error {
-			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
+			if err := cmdline.CheckOutput(f.output); err != nil {
+				return err
 			}
 			if _, err := f.open(c); err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
@@ -32,7 +33,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 			if errors.Is(err, pflag.ErrHelp) {
 				return c.Help()
 			} else if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			set, err := f.open(c)
 			if err != nil {
@@ -58,7 +59,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 			err = ssh.Run()
 			var exit *exec.ExitError
 			if errors.As(err, &exit) {
-				return exitError{exit.ExitCode()}
+				return cmdline.ExitError{Code: exit.ExitCode()}
 			}
 			return err
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -60,8 +61,8 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			formats := network.RouteFormats()
 			write, known := formats[format]
 			if !known {
-				return usageError{fmt.Errorf("--format %q: expected %s", format,
-					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))}
+				return cmdline.Usagef("--format %q: expected %s", format,
+					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))
 			}
 			nodes, model, err := f.nodes(c, file, "network routes")
 			if err == nil && model.Network.Plugin == v1alpha1.Calico {

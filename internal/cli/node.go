@@ -2,10 +2,10 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
@@ -45,7 +45,7 @@ func unknownNode(err error) error {
 	case !ok:
 		return err
 	case len(unknown.Known) == 0:
-		return usageError{fmt.Errorf("%w; the cluster has no nodes yet", err)}
+		return cmdline.Usagef("%w; the cluster has no nodes yet", err)
 	}
-	return usageError{fmt.Errorf("%w; existing nodes: %s", err, words.List(unknown.Known, maxNames))}
+	return cmdline.Usagef("%w; existing nodes: %s", err, words.List(unknown.Known, maxNames))
 }

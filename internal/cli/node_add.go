@@ -2,11 +2,11 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
@@ -43,7 +43,7 @@ to a voting member once it has caught up.`,
 				of = append(of, v1alpha1.Role(r))
 			}
 			if len(of) == 0 {
-				return usageError{fmt.Errorf("--role: expected at least one of %v", v1alpha1.Roles)}
+				return cmdline.Usagef("--role: expected at least one of %v", v1alpha1.Roles)
 			}
 			return e.run(c, func(file string, content []byte) ([]byte, error) {
 				return clusterfile.Add(file, content, of, hosts...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -38,7 +39,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if timeout < time.Second {
-				return usageError{fmt.Errorf("--timeout %s: expected at least 1s", timeout)}
+				return cmdline.Usagef("--timeout %s: expected at least 1s", timeout)
 			}
 			in, err := readInput(c, []string{*file}, false)
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -56,7 +57,7 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 	return e.edit(c, func(in input) ([]byte, error) {
 		content, err := change(in.name, in.content)
 		if err != nil {
-			return nil, usageError{err}
+			return nil, cmdline.Usage(err)
 		}
 		return content, nil
 	})
@@ -65,13 +66,14 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 // edit is like nodeEdit.run, but does not turn the callback's errors into usage errors. Use it if editing the cluster
 // file can fail for reasons other than invalid arguments.
 func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) error {
-	switch {
-	case *e.file == "-":
-		return usageError{errors.New("--file -: cannot edit standard input; specify a file")}
-	case e.f.output != "text" && e.f.output != "json":
-		return usageError{fmt.Errorf("--output %q: expected text or json", e.f.output)}
-	case e.yes && !e.apply:
-		return usageError{errors.New("--yes requires --apply")}
+	if *e.file == "-" {
+		return cmdline.Usagef("--file -: cannot edit standard input; specify a file")
+	}
+	if err := cmdline.CheckOutput(e.f.output); err != nil {
+		return err
+	}
+	if e.yes && !e.apply {
+		return cmdline.Usagef("--yes requires --apply")
 	}
 	in, err := readInput(c, []string{*e.file}, false)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -47,7 +48,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if detailed {
 				// Exit code 2 must mean only "changes are pending", so usage errors exit with 1.
 				defer func() {
-					if err != nil && !errors.As(err, &exitError{}) {
+					if err != nil && !errors.As(err, &cmdline.ExitError{}) {
 						err = failedError{err}
 					}
 				}()
@@ -88,7 +89,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out, force)
 			}
 			if detailed && !p.Empty() {
-				return exitError{exitUsage}
+				return cmdline.ExitError{Code: exitUsage}
 			}
 			return nil
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -43,9 +44,9 @@ the result to a new file, pass --out.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case !healthy && from == "":
-				return usageError{errors.New("specify a reachable control plane node with --from [USER@]HOST[:PORT]")}
+				return cmdline.Usagef("specify a reachable control plane node with --from [USER@]HOST[:PORT]")
 			case len(args) > 0 && (!healthy || from != ""):
-				return usageError{errors.New("a cluster file can be given only with --last-healthy and without --from")}
+				return cmdline.Usagef("a cluster file can be given only with --last-healthy and without --from")
 			case healthy && !c.Flags().Changed("out"):
 				out = "-" // Print to standard output, because the default path holds the faulty cluster file.
 			}
@@ -94,7 +95,7 @@ func recoverySource(c *cobra.Command, args []string, from, key string) (in input
 	}
 	host, text, err := singleHostFile(from, key)
 	if err != nil {
-		return in, "", usageError{fmt.Errorf("--from %q: %w", from, err)}
+		return in, "", cmdline.Usagef("--from %q: %w", from, err)
 	}
 	return input{name: "--from", content: []byte(text)}, host, nil
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -38,10 +38,10 @@ resume.`,
 			"  kubewright reset --forget worker09",
 		RunE: func(c *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
-				return usageError{errors.New("specify either host names or --all")}
+				return cmdline.Usagef("specify either host names or --all")
 			}
 			if all && forget {
-				return usageError{errors.New("--forget requires host names and cannot be used with --all")}
+				return cmdline.Usagef("--forget requires host names and cannot be used with --all")
 			}
 			in, err := readInput(c, []string{file}, false)
 			if err != nil {
@@ -92,8 +92,8 @@ func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm 
 	known := operation.ResettableHosts(w.Session)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return usageError{fmt.Errorf(
-				"unknown host %s: it is neither in the cluster file nor a former host of this cluster", name)}
+			return cmdline.Usagef(
+				"unknown host %s: it is neither in the cluster file nor a former host of this cluster", name)
 		}
 	}
 	all, hosts := strings.Join(names, ", "), words.Count(len(names), "host")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -19,7 +20,7 @@ func TestOutcomes(t *testing.T) {
 	}{
 		{nil, "done"},
 		{errors.New("no route to host"), "failed"},
-		{usageError{errors.New("there is no host m9")}, "failed"},
+		{cmdline.Usagef("there is no host m9"), "failed"},
 		{engine.ErrDeclined, "declined"},
 		{fmt.Errorf("connecting: %w", context.Canceled), "interrupted"},
 	} {

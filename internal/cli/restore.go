@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -108,11 +109,11 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return backup.KeyFile{}, usageError{err}
+		return backup.KeyFile{}, cmdline.Usage(err)
 	}
 	keys, err := backup.ParseKeyFile(content)
 	if err != nil {
-		return keys, usageError{fmt.Errorf("%s: %w", path, err)}
+		return keys, cmdline.Usagef("%s: %w", path, err)
 	}
 	return keys, nil
 }
@@ -141,7 +142,7 @@ func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFi
 // can name commands that run on the workstation.
 func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to string) error {
 	if len(keys.Identities) == 0 {
-		return usageError{fmt.Errorf("%s not found; to extract the cluster file from the backup, pass your key with --identity", to)}
+		return cmdline.Usagef("%s not found; to extract the cluster file from the backup, pass your key with --identity", to)
 	}
 	f, err := os.Open(from)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -30,10 +31,7 @@ can safely delete these files.`,
 			"  kubewright runs show 20261121-103000-1a2b3c --output json",
 		Args: cobra.NoArgs,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
-			}
-			return nil
+			return cmdline.CheckOutput(output)
 		},
 		RunE: func(c *cobra.Command, _ []string) error {
 			dir, err := runsDir()
@@ -93,7 +91,7 @@ their output, so the file is readable only by you.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if html != "" && *output == "json" {
-				return usageError{fmt.Errorf("--html and --output json cannot be used together")}
+				return cmdline.Usagef("--html and --output json cannot be used together")
 			}
 			dir, err := runsDir()
 			if err != nil {
@@ -105,13 +103,13 @@ their output, so the file is readable only by you.`,
 					return err
 				}
 				if len(ids) == 0 {
-					return usageError{fmt.Errorf("there are no runs yet")}
+					return cmdline.Usagef("there are no runs yet")
 				}
 				args = ids[:1]
 			}
 			events, err := run.ReadRun(dir, args[0])
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			if html != "" {
 				return drawRun(c.OutOrStdout(), html, args[0], events)

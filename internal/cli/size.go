@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/sizing"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -46,19 +47,19 @@ The output is a valid cluster file with example names and addresses. The recomme
     --system-reserved cpu=1,memory=1Gi,disk=1Gi --eviction memory=500Mi,disk=10%`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
+			if err := cmdline.CheckOutput(f.output); err != nil {
+				return err
 			}
 			if !c.Flags().Changed("nodes") {
-				return usageError{errors.New("specify the number of nodes, such as --nodes 20")}
+				return cmdline.Usagef("specify the number of nodes, such as --nodes 20")
 			}
 			s, err := sizing.For(f.nodes, f.pods)
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			kubelet, left, err := f.kubelet(c.Flags().Changed("eviction"))
 			if err != nil {
-				return usageError{err}
+				return cmdline.Usage(err)
 			}
 			if f.output == "json" {
 				return writeJSON(c.OutOrStdout(), struct {

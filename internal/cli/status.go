@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -93,9 +94,9 @@ more.`,
 func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 	switch {
 	case !watch && c.Flags().Changed("interval"):
-		return usageError{errors.New("--interval requires --watch")}
+		return cmdline.Usagef("--interval requires --watch")
 	case interval < time.Second:
-		return usageError{fmt.Errorf("--interval %s: expected at least 1s", interval)}
+		return cmdline.Usagef("--interval %s: expected at least 1s", interval)
 	}
 	return nil
 }

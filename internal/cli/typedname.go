@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 )
 
@@ -20,13 +20,13 @@ type nameConfirmation struct {
 // Commands call it before they do any work.
 func (n nameConfirmation) check(c *cobra.Command, output string) error {
 	if n.yes != (n.name != "") {
-		return usageError{errors.New("to skip the prompt, pass both --yes and --cluster NAME")}
+		return cmdline.Usagef("to skip the prompt, pass both --yes and --cluster NAME")
 	}
 	if n.yes {
 		return nil
 	}
 	if _, ok := terminalInput(c); !ok || output == "json" {
-		return usageError{fmt.Errorf("%w: pass --yes and --cluster NAME", errNonInteractive)}
+		return cmdline.Usagef("%w: pass --yes and --cluster NAME", errNonInteractive)
 	}
 	return nil
 }
@@ -34,7 +34,7 @@ func (n nameConfirmation) check(c *cobra.Command, output string) error {
 // checkName returns a usage error if --cluster does not match the name in the cluster file.
 func (n nameConfirmation) checkName(file, cluster string) error {
 	if n.yes && n.name != cluster {
-		return usageError{fmt.Errorf("%s describes cluster %s, but --cluster is %s", file, cluster, n.name)}
+		return cmdline.Usagef("%s describes cluster %s, but --cluster is %s", file, cluster, n.name)
 	}
 	return nil
 }

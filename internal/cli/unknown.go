@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
-// explainArguments wraps a command's argument validation, so that it returns a usageError with suggestions.
+// explainArguments wraps a command's argument validation, so that it returns a UsageError with suggestions.
 func explainArguments(c *cobra.Command) {
 	check := c.Args
 	if check == nil {
@@ -22,7 +24,7 @@ func explainArguments(c *cobra.Command) {
 			return err
 		}
 		if err := check(c, args); err != nil {
-			return usageError{fmt.Errorf("%w\nUsage: %s", err, c.UseLine())}
+			return cmdline.Usagef("%w\nUsage: %s", err, c.UseLine())
 		}
 		return nil
 	}
@@ -43,7 +45,7 @@ func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string)
 	return misused(c, fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath()), advice)
 }
 
-// explainFlags converts a flag parsing error to a usageError with suggestions.
+// explainFlags converts a flag parsing error to a UsageError with suggestions.
 func explainFlags(c *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -71,7 +73,7 @@ func misused(c *cobra.Command, err error, advice string) error {
 	if advice != "" {
 		err = fmt.Errorf("%w\n%s", err, advice)
 	}
-	return usageError{fmt.Errorf("%w\nSee '%s --help'", err, c.CommandPath())}
+	return cmdline.Usagef("%w\nSee '%s --help'", err, c.CommandPath())
 }
 
 // similarCommands returns the subcommands at any depth that have the typed name. If there are none, it returns direct

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
@@ -27,8 +28,8 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			"  kubewright validate --print\n  generate | kubewright validate -",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
+			if err := cmdline.CheckOutput(output); err != nil {
+				return err
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {
@@ -55,7 +56,7 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 					return err
 				}
 				if len(problems) > 0 {
-					return exitError{exitUsage}
+					return cmdline.ExitError{Code: exitUsage}
 				}
 				return nil
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
 // programVersion is the output of the version command.
@@ -34,8 +35,8 @@ func newVersion() *cobra.Command {
 		Example: "  kubewright version\n  kubewright version --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
+			if err := cmdline.CheckOutput(output); err != nil {
+				return err
 			}
 			v := versionFromBuildInfo(debug.ReadBuildInfo())
 			releases, err := build.Releases("")
