@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newApply(components Components) *cobra.Command {
-	f := &clusterFlags{components: components, lockFirst: true}
+func newApply(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps, lockFirst: true}
 	var consent nameConfirmation
 	var full bool
 	c := &cobra.Command{

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newBackup(components Components) *cobra.Command {
+func newBackup(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backup",
 		Short: "Take, list, test and download backups",
@@ -29,15 +29,15 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newBackupNow(components), newBackupList(components), newBackupShow(components),
-		newBackupTest(components), newBackupGet(components), newBackupOpen(components), newBackupRecover(components),
-		newBackupKey(components))
+	c.AddCommand(newBackupNow(deps), newBackupList(deps), newBackupShow(deps),
+		newBackupTest(deps), newBackupGet(deps), newBackupOpen(deps), newBackupRecover(deps),
+		newBackupKey(deps))
 	return c
 }
 
 // backupFlags adds the flags shared by the backup commands that connect to hosts. It also returns the value of --file.
-func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *string) {
-	f := &clusterFlags{components: components}
+func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
+	f := &clusterFlags{deps: deps}
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
@@ -58,14 +58,14 @@ func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(
 	return do(w)
 }
 
-func newBackupNow(components Components) *cobra.Command {
+func newBackupNow(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "now", Short: "Take a backup now", Args: cobra.NoArgs, Example: "  kubewright backup now",
 		Long: "Takes a backup on a control plane node and copies it to all backup stores in the cluster file. " +
 			"Exits with 1 if any copy fails.\n\nThe last 10 manual backups are kept in addition to the scheduled " +
 			"ones.",
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
 			start := time.Now()
@@ -87,14 +87,14 @@ func newBackupNow(components Components) *cobra.Command {
 	return c
 }
 
-func newBackupList(components Components) *cobra.Command {
+func newBackupList(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List backups and where they are stored", Args: cobra.NoArgs,
 		Example: "  kubewright backup list\n  kubewright backup list --output json | jq -r '.[0].name'",
 		Long: "Lists the backups on the control plane nodes and in the backup stores of the cluster file. If a " +
 			"node or store is unreachable, it lists the rest and exits with 1.",
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
 			all, unreachable := operation.ListBackups(c.Context(), w.Session)
@@ -150,10 +150,10 @@ func tested(t *backup.Test, now time.Time) string {
 	return ago(now.Sub(t.Time)) + " ago"
 }
 
-func newBackupShow(components Components) *cobra.Command {
+func newBackupShow(deps dependencies) *cobra.Command {
 	c := &cobra.Command{Use: "show [NAME]", Short: "Show the details of a backup, the newest by default",
 		Args: cobra.MaximumNArgs(1), Example: "  kubewright backup show"}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
 			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
@@ -202,7 +202,7 @@ func showBackup(out io.Writer, k operation.KeptBackup) error {
 	return t.Flush()
 }
 
-func newBackupTest(components Components) *cobra.Command {
+func newBackupTest(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "test [NAME]", Short: "Test that a backup can be restored",
 		Args: cobra.MaximumNArgs(1),
@@ -214,7 +214,7 @@ With --identity, it tests your key instead: it downloads the backup, decrypts it
 that it is intact.`,
 		Example: "  kubewright backup test\n  kubewright backup test newest --identity backup.key",
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup test", func(w *clusterSession) error {

@@ -17,13 +17,13 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
-func newBackupGet(components Components) *cobra.Command {
+func newBackupGet(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get [NAME]", Short: "Download a backup, the newest by default", Args: cobra.MaximumNArgs(1),
 		Long:    "Downloads a backup from a control plane node or a backup store. The file stays encrypted.",
 		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --to /mnt/usb/prod.backup",
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newBackupKey(components Components) *cobra.Command {
+func newBackupKey(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.ExactArgs(1),
 		Long: `Writes a new secret key to FILE, and prints its public part for backup.recipients in the cluster
@@ -27,7 +27,7 @@ planes refuse a forged backup. To add the signer to an existing file, for
 example after the first apply, use --record-signer.`,
 		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
-	f := &clusterFlags{components: components}
+	f := &clusterFlags{deps: deps}
 	f.addHosts(c)
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
 	existing := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")

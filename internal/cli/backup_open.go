@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
-func newBackupOpen(components Components) *cobra.Command {
+func newBackupOpen(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "open [NAME] [-- COMMAND...]", Short: "Browse a backup with kubectl",
 		Long: `Starts a temporary etcd and API server from a backup (default: the newest) on the loopback interface
@@ -33,7 +33,7 @@ To restore a single object, use "kubewright backup recover".`,
 		Example: `  kubewright backup open
   kubewright backup open prod-20261220T130000Z-m1 -- kubectl get deployments -A`,
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		command := []string{}
 		if at := c.ArgsLenAtDash(); at >= 0 {

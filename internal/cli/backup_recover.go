@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newBackupRecover(components Components) *cobra.Command {
+func newBackupRecover(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover KIND/NAME", Short: "Restore one deleted object or namespace",
 		Args: cobra.ExactArgs(1),
@@ -25,7 +25,7 @@ requests its original volume; whether that volume still exists depends on your s
 		Example: "  kubewright backup recover deployment/web --namespace shop\n" +
 			"  kubewright backup recover namespace/shop --from prod-20261220T130000Z-m1",
 	}
-	f, file := backupFlags(c, components)
+	f, file := backupFlags(c, deps)
 	namespace := c.Flags().StringP("namespace", "n", "", "namespace of the object")
 	from := c.Flags().String("from", operation.Newest, "name of the backup")
 	c.RunE = func(c *cobra.Command, args []string) error {

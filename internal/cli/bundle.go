@@ -19,7 +19,7 @@ type bundleFlags struct {
 	store, output string
 }
 
-func newBundle() *cobra.Command {
+func newBundle(deps dependencies) *cobra.Command {
 	f := &bundleFlags{}
 	c := &cobra.Command{
 		Use:   "bundle",
@@ -47,9 +47,9 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 	p := c.PersistentFlags()
 	p.StringVar(&f.store, "store", defaultStore(), "bundle store directory")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
-	c.AddCommand(newBundlePush(f))
+	c.AddCommand(newBundlePush(deps, f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
-		newBundlePull(f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
+		newBundlePull(deps, f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c
 }
 

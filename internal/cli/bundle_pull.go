@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull"
 )
 
-func newBundlePull(f *bundleFlags) *cobra.Command {
+func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
 	o := pull.Options{Program: "/proc/self/exe"}
 	c := &cobra.Command{
 		Use:   "pull",
@@ -39,7 +39,7 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 				return err
 			}
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
-			o.Agent = embeddedAgent(c.Context())
+			o.Agent = deps.agent
 			line, start := newStatusLine(c.ErrOrStderr()), time.Now()
 			o.Status = func(s pull.Status) {
 				line.set(func() string { return "downloaded " + size(s.Received()) })

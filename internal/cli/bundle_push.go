@@ -25,8 +25,8 @@ type pushFlags struct {
 	passwordStdin                          bool
 }
 
-func newBundlePush(common *bundleFlags) *cobra.Command {
-	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{onlyControlPlanes: true}}
+func newBundlePush(deps dependencies, common *bundleFlags) *cobra.Command {
+	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{deps: deps, onlyControlPlanes: true}}
 	c := &cobra.Command{
 		Use:   "push [HOST/PROJECT]",
 		Short: "Copy the images of a bundle to a registry",

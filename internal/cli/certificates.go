@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newCertificates(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newCertificates(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	c := &cobra.Command{
 		Use:     "certificates [FILE]",
 		Aliases: []string{"certs"},
@@ -62,8 +62,8 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVar(&f.onlyHost, "host", "", "list only the certificates of this host")
-	c.AddCommand(newCertificatesRotate(components), newCertificatesDistrust(components),
-		newCertificatesForget(components))
+	c.AddCommand(newCertificatesRotate(deps), newCertificatesDistrust(deps),
+		newCertificatesForget(deps))
 	return c
 }
 

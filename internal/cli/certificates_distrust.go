@@ -8,10 +8,10 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-func newCertificatesDistrust(components Components) *cobra.Command {
+func newCertificatesDistrust(deps dependencies) *cobra.Command {
 	k := &keyEdit{want: distrustedKey, offered: []rotation.Name{rotation.Kubernetes, rotation.Etcd,
 		rotation.FrontProxy, rotation.Kubelet, rotation.ServiceAccounts}}
-	return k.command(components, &cobra.Command{
+	return k.command(deps, &cobra.Command{
 		Use:   "distrust",
 		Short: "Block the old key of a rotation in progress",
 		Long: `Sets the "distrust" field of a key in the cluster file and shows the plan. Once you apply it, the

@@ -26,8 +26,8 @@ type keyEdit struct {
 }
 
 // command adds the flags and the run function to c, and returns c.
-func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Command {
-	e := newNodeEdit(components, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
+func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
+	e := newNodeEdit(deps, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
 	e.plans = true
 	e.add(c)
 	chosen := k.addChoice(c)
@@ -38,7 +38,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			return cmdline.Usage(err)
 		}
 		return e.edit(c, func(in input) ([]byte, error) {
-			f := clusterFlags{acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
+			f := clusterFlags{deps: deps, acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
 				onlyControlPlanes: true}
 			w, err := f.open(c, in, "certificates")
 			if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-func newCertificatesForget(components Components) *cobra.Command {
+func newCertificatesForget(deps dependencies) *cobra.Command {
 	k := &keyEdit{want: forgottenKey, offered: []rotation.Name{rotation.Kubernetes, rotation.FrontProxy}}
-	return k.command(components, &cobra.Command{
+	return k.command(deps, &cobra.Command{
 		Use:   "forget",
 		Short: "Stop serving the cross-certificate of a rotated CA",
 		Long: `Sets the "forget" field of a CA in the cluster file and shows the plan. Once you apply it, API

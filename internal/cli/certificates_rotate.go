@@ -10,14 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-func newCertificatesRotate(components Components) *cobra.Command {
+func newCertificatesRotate(deps dependencies) *cobra.Command {
 	var distrust bool
 	k := &keyEdit{offered: rotation.Names()}
 	k.want = func(file v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
 		want, notes := rotatedKey(file, has, distrust)
 		return want, notes, nil
 	}
-	c := k.command(components, &cobra.Command{
+	c := k.command(deps, &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace CAs, the service account key or the encryption key",
 		Long: `Reads the current generation of a key from the control plane nodes, writes the next generation to the

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newCheck(components Components) *cobra.Command {
-	f := &clusterFlags{components: components, bundleOptional: true}
+func newCheck(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps, bundleOptional: true}
 	c := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Run preflight checks on the hosts",

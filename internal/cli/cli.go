@@ -51,9 +51,9 @@ func Main(args []string, components Components, agent string) int {
 		return exitFailed
 	}
 
-	root := newRoot(components)
+	root := newRoot(dependencies{components: components, agent: agent})
 	root.SetArgs(args)
-	err := root.ExecuteContext(context.WithValue(ctx, embeddedAgentKey{}, agent))
+	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return 0
 	}
@@ -87,7 +87,7 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-func newRoot(components Components) *cobra.Command {
+func newRoot(deps dependencies) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "kubewright",
 		Short: "Install and maintain highly available Kubernetes clusters",
@@ -121,12 +121,12 @@ Exit codes:
 		return c.Help()
 	}
 	root.SetFlagErrorFunc(explainFlags)
-	root.AddCommand(newApply(components), newBackup(components), newBundle(), newCheck(components),
-		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newInit(), newImport(),
-		newJoinCommand(components), newKubeconfig(components), newLogs(components), newMachines(),
-		newNetwork(components), newNode(components), newPlan(components), newRecoverConfig(), newReset(components),
-		newRestore(components), newRuns(), newSchema(), newSize(), newStatus(components), newSupportBundle(components),
-		newValidate(), newAuthorize(), newCertificates(components), newVersion())
+	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
+		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(),
+		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), newMachines(),
+		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
+		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
+		newValidate(), newAuthorize(), newCertificates(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, explainArguments)
 	addGroups(root)

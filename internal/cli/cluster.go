@@ -37,13 +37,9 @@ import (
 // clusterFile is the default name of the cluster file.
 const clusterFile = "cluster.yaml"
 
-// connectKey is the context key for a function that replaces the SSH connections to hosts. Tests use it to run agents
-// in memory.
-type connectKey struct{}
-
 // clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
 type clusterFlags struct {
-	components Components
+	deps dependencies
 
 	kubernetes, store, output, sudoCommand string
 	// upgradeTo is the Kubernetes version to preview an upgrade to. It overrides the cluster file.
@@ -242,7 +238,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		}
 	}
 	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
-	binary, err := openAgent(c.Context())
+	binary, err := f.deps.openAgent()
 	if err != nil {
 		return nil, err
 	}
@@ -262,8 +258,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		from = name
 	}
 	o.Connect, o.Events = fleet.OverSSH(dialer, binary, asking.sudo(f.sudoCommand)), w.events
-	if connect, ok := ctx.Value(connectKey{}).(fleet.Connect); ok {
-		o.Connect = connect
+	if f.deps.connect != nil {
+		o.Connect = f.deps.connect
 	}
 	o.Holder = agent.Holder{Run: w.runID, Who: me, From: from, Since: time.Now(), Doing: doing + " " + w.cluster.Name}
 	w.Session, err = engine.Open(ctx, o)
@@ -347,7 +343,7 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in inp
 	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
 		Kubernetes: w.bundle.Kubernetes, Bundle: w.bundle.Digest}
 	o.Blobs = storeBlobs{store}
-	w.apply.Components, w.apply.Kubernetes = f.components(w.bundle), w.bundle.Kubernetes
+	w.apply.Components, w.apply.Kubernetes = f.deps.components(w.bundle), w.bundle.Kubernetes
 	w.apply.Bundles, _ = store.List(ctx) // an unreadable bundle is reported only if it is needed
 	return nil
 }

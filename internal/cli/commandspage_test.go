@@ -64,14 +64,14 @@ func commandReference(t *testing.T) string {
 			}
 		}
 	}
-	visit(newRoot(nil))
+	visit(newRoot(dependencies{}))
 	return table.String() + sections.String()
 }
 
 // portableHelp returns a command's help, with placeholders for the defaults that depend on the current user.
 func portableHelp(t *testing.T, command []string) string {
 	t.Helper()
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	walk(root, func(c *cobra.Command) {
 		if f := c.Flag("store"); f != nil {
 			f.DefValue = "~/.local/share/kubewright/bundles"

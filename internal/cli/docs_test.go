@@ -38,7 +38,7 @@ func (p page) scripts() []fencedCode {
 // accepts returns an error if a command line has an unknown command or flag. If arguments is true, it also validates
 // positional arguments and required flags.
 func accepts(words []string, arguments bool) error {
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd(words...)
 	c, rest, err := root.Find(words)

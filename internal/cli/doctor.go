@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
-func newDoctor(components Components) *cobra.Command {
-	f := &clusterFlags{components: components, bundleOptional: true}
+func newDoctor(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps, bundleOptional: true}
 	c := &cobra.Command{
 		Use:   "doctor [FILE]",
 		Short: "Find out why a cluster is unhealthy",

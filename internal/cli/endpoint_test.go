@@ -32,7 +32,7 @@ func TestEndpointConfig(t *testing.T) {
 			"apiServer: {port: 7443}\n", "endpoint-haproxy-before.golden"},
 	} {
 		t.Run(c.golden, func(t *testing.T) {
-			root := newRoot(nil)
+			root := newRoot(dependencies{})
 			root.SetArgs([]string{"endpoint", "config", "-", "--format", c.format})
 			root.SetIn(strings.NewReader(c.file))
 			var out bytes.Buffer
@@ -61,7 +61,7 @@ func TestEndpointConfig(t *testing.T) {
 func TestEndpointConfigUsage(t *testing.T) {
 	for args, want := range map[string]string{"--format caddy": "expected haproxy or nginx",
 		"there-is-none.yaml": "no such file", "a b": "accepts at most 1"} {
-		root := newRoot(nil)
+		root := newRoot(dependencies{})
 		root.SetArgs(append([]string{"endpoint", "config"}, strings.Fields(args)...))
 		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), want) || exitCode(err) != exitUsage {
 			t.Errorf("%s: %v", args, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newEtcd(components Components) *cobra.Command {
+func newEtcd(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "etcd",
 		Short:   "Recover etcd after a permanent loss of quorum",
@@ -21,12 +21,12 @@ func newEtcd(components Components) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newEtcdRecover(components))
+	c.AddCommand(newEtcdRecover(deps))
 	return c
 }
 
-func newEtcdRecover(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newEtcdRecover(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var consent nameConfirmation
 	var file, from string
 	var events bool

@@ -11,7 +11,7 @@ import (
 
 // runCLI runs the program and returns its combined standard output and standard error.
 func runCLI(args ...string) (string, error) {
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	root.SetArgs(args)
 	var out bytes.Buffer
 	root.SetOut(&out)

@@ -19,7 +19,7 @@ import (
 func TestHelp(t *testing.T) {
 	addresses := regexp.MustCompile(`\b\d+\.\d+\.\d+\.[\d[]`)
 	harmless := regexp.MustCompile(`^(192\.0\.2|198\.51\.100|203\.0\.113)\.|^198\.18\.0\.0`)
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	root.InitDefaultCompletionCmd()
 	walk(root, func(c *cobra.Command) {
 		text, err := runCLI(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
@@ -57,7 +57,7 @@ func TestHelpListsAllChoices(t *testing.T) {
 		{"node add", "role", roles},
 		{"bundle build", "with", slices.Sorted(maps.Keys(releases[0].Optional))},
 	} {
-		command, _, err := newRoot(nil).Find(strings.Fields(c.command))
+		command, _, err := newRoot(dependencies{}).Find(strings.Fields(c.command))
 		if err != nil {
 			t.Fatal(err)
 		}

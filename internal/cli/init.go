@@ -20,12 +20,12 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newInit() *cobra.Command {
+func newInit(deps dependencies) *cobra.Command {
 	var in draft.Input
 	var hosts []string
 	var out string
 	var fromMachines, look bool
-	local, at := &machinesFlags{cacheDir: machines.DefaultCacheDir}, &clusterFlags{}
+	local, at := &machinesFlags{cacheDir: machines.DefaultCacheDir}, &clusterFlags{deps: deps}
 	c := &cobra.Command{
 		Use:   "init [FILE] [HOST...]",
 		Short: "Create a cluster file",

@@ -15,8 +15,8 @@ import (
 // join.
 const minJoinTTL = time.Minute
 
-func newJoinCommand(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newJoinCommand(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "join-command [FILE]",

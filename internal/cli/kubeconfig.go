@@ -36,8 +36,8 @@ const (
 	mastersGroup = "system:masters"
 )
 
-func newKubeconfig(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newKubeconfig(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var k kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",

@@ -38,7 +38,7 @@ func TestKubeconfigUsage(t *testing.T) {
 		"--user=": "must not be empty", "--server http://x": "https://HOST:PORT",
 		"-o x --merge": "merge out",
 	} {
-		root := newRoot(nil)
+		root := newRoot(dependencies{})
 		root.SetArgs(append([]string{"kubeconfig", "there-is-none.yaml"}, strings.Fields(args)...))
 		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)

@@ -21,8 +21,8 @@ import (
 // followInterval is the polling interval for --follow.
 const followInterval = time.Second
 
-func newLogs(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newLogs(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var file string
 	of := logs.Request{}
 	var follow bool

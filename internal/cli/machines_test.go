@@ -100,7 +100,7 @@ func TestExitCodes(t *testing.T) {
 
 // Every visible subcommand has a short description and an example.
 func TestHelpIsComplete(t *testing.T) {
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	for _, parent := range root.Commands() {
 		for _, c := range parent.Commands() {
 			if c.Hidden {

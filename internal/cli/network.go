@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newNetwork(components Components) *cobra.Command {
+func newNetwork(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
 		Short:   "Print the Pod routes to configure on your routers",
@@ -24,12 +24,12 @@ func newNetwork(components Components) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newNetworkRoutes(components))
+	c.AddCommand(newNetworkRoutes(deps))
 	return c
 }
 
-func newNetworkRoutes(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newNetworkRoutes(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var file, format string
 	c := &cobra.Command{
 		Use:   "routes",

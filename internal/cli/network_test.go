@@ -8,7 +8,7 @@ import (
 
 // An unknown format is rejected before the cluster file is read or any host is contacted.
 func TestRoutesInAFormatThatIsNone(t *testing.T) {
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	root.SetArgs([]string{"network", "routes", "--format", "ios"})
 	root.SetOut(io.Discard)
 	err := root.Execute()

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newNode(components Components) *cobra.Command {
+func newNode(deps dependencies) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "node",
@@ -28,9 +28,9 @@ kubeconfig.
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.PersistentFlags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
-	c.AddCommand(newNodeAdd(components, &file), newNodeRemove(components, &file), newNodeReplace(components, &file),
-		newNodeCordon(components, &file, true), newNodeCordon(components, &file, false),
-		newNodeDrain(components, &file), newNodeList(components, &file))
+	c.AddCommand(newNodeAdd(deps, &file), newNodeRemove(deps, &file), newNodeReplace(deps, &file),
+		newNodeCordon(deps, &file, true), newNodeCordon(deps, &file, false),
+		newNodeDrain(deps, &file), newNodeList(deps, &file))
 	return c
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
-func newNodeAdd(components Components, file *string) *cobra.Command {
-	e := newNodeEdit(components, file)
+func newNodeAdd(deps dependencies, file *string) *cobra.Command {
+	e := newNodeEdit(deps, file)
 	var roles []string
 	c := &cobra.Command{
 		Use:   "add NAME ADDRESS [NAME ADDRESS]...",

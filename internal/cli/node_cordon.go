@@ -10,8 +10,8 @@ import (
 )
 
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
-func newNodeCordon(components Components, file *string, cordoned bool) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newNodeCordon(deps dependencies, file *string, cordoned bool) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	name, is := "cordon", "cordoned"
 	c := &cobra.Command{
 		Short: "Mark a node unschedulable",

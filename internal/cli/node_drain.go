@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newNodeDrain(components Components, file *string) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newNodeDrain(deps dependencies, file *string) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var yes bool
 	var timeout time.Duration
 	c := &cobra.Command{

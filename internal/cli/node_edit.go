@@ -24,8 +24,8 @@ type nodeEdit struct {
 	plans            bool // plans is true if the command shows the plan when --apply is not given.
 }
 
-func newNodeEdit(components Components, file *string) *nodeEdit {
-	return &nodeEdit{f: &clusterFlags{components: components, lockFirst: true}, file: file}
+func newNodeEdit(deps dependencies, file *string) *nodeEdit {
+	return &nodeEdit{f: &clusterFlags{deps: deps, lockFirst: true}, file: file}
 }
 
 func (e *nodeEdit) add(c *cobra.Command) {

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-func newNodeList(components Components, file *string) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newNodeList(deps dependencies, file *string) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},

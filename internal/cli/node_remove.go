@@ -6,8 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
-func newNodeRemove(components Components, file *string) *cobra.Command {
-	e := newNodeEdit(components, file)
+func newNodeRemove(deps dependencies, file *string) *cobra.Command {
+	e := newNodeEdit(deps, file)
 	c := &cobra.Command{
 		Use:     "remove NAME...",
 		Aliases: []string{"rm"},

@@ -6,8 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
-func newNodeReplace(components Components, file *string) *cobra.Command {
-	e := newNodeEdit(components, file)
+func newNodeReplace(deps dependencies, file *string) *cobra.Command {
+	e := newNodeEdit(deps, file)
 	var as string
 	c := &cobra.Command{
 		Use:   "replace NAME ADDRESS",

@@ -76,7 +76,7 @@ func TestNodeUsage(t *testing.T) {
 		"join-command --ttl 1s":                        "expected at least 1m",
 		"node drain a --yes --file there-is-none.yaml": "there-is-none.yaml",
 	} {
-		root := newRoot(nil)
+		root := newRoot(dependencies{})
 		root.SetArgs(strings.Fields(args))
 		if err := root.Execute(); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)

@@ -82,15 +82,16 @@ func (*memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, e
 
 // run returns everything that a command prints, including its error.
 func (c *memoryCluster) run(line string) (output string, code int) {
-	root := newRoot(func(*bundle.Bundle) all.Components {
+	components := func(*bundle.Bundle) all.Components {
 		return func(all.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
-	})
+	}
+	root := newRoot(dependencies{components: components, connect: c.connect})
 	var out strings.Builder
 	root.SetArgs(strings.Fields(line))
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	if err := root.ExecuteContext(context.WithValue(context.Background(), connectKey{}, c.connect)); err != nil {
+	if err := root.Execute(); err != nil {
 		return out.String() + err.Error() + "\n", exitCode(err)
 	}
 	return out.String(), 0

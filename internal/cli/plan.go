@@ -17,8 +17,8 @@ import (
 // shownLines is the number of diff lines shown for each changed file, unless --full is set.
 const shownLines = 12
 
-func newPlan(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newPlan(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var detailed, full bool
 	var out string
 	c := &cobra.Command{

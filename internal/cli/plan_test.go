@@ -62,7 +62,7 @@ func TestPlanOutOrOutput(t *testing.T) {
 		"-o a.plan": {"text", "a.plan"}, "-o text": {"text", "text"}, "-o ./json": {"text", "./json"},
 		"--out json": {"text", "json"}, "--output json -o a": {"json", "a"},
 	} {
-		c := newPlan(nil)
+		c := newPlan(dependencies{})
 		err := c.ParseFlags(strings.Fields(line))
 		if got := [2]string{c.Flag("output").Value.String(), c.Flag("out").Value.String()}; err != nil || got != want {
 			t.Errorf("%s: output and out are %q, %v", line, got, err)

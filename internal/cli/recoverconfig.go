@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newRecoverConfig() *cobra.Command {
-	f := &clusterFlags{}
+func newRecoverConfig(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var from, key, out string
 	var healthy bool
 	c := &cobra.Command{

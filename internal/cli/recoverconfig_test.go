@@ -82,7 +82,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		Inventory: facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c1", Address: "10.0.0.7",
 			Roles: []string{"control-plane"}}}}}
 	for _, where := range []string{"prod.yaml", "-"} {
-		c := newRecoverConfig()
+		c := newRecoverConfig(dependencies{})
 		var out, warnings bytes.Buffer
 		c.SetOut(&out)
 		c.SetErr(&warnings)
@@ -109,7 +109,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		}
 	}
 	r.File = []byte("kind: Other\n")
-	c := newRecoverConfig()
+	c := newRecoverConfig(dependencies{})
 	c.SetOut(new(bytes.Buffer))
 	if err := writeRecovered(c, r, "other.yaml", false); err == nil ||
 		!strings.Contains(err.Error(), "this version of Kubewright cannot parse it") {

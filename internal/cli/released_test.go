@@ -139,7 +139,7 @@ func TestReleasedInterfaces(t *testing.T) {
 	for command, value := range jsonOutputs() {
 		outputs = append(outputs, fields(command+" ", reflect.TypeOf(value), nil)...)
 	}
-	for name, has := range map[string][]string{"commands": commandLine(newRoot(nil)), "cluster-file": fileFields(t),
+	for name, has := range map[string][]string{"commands": commandLine(newRoot(dependencies{})), "cluster-file": fileFields(t),
 		"output": outputs} {
 		file := filepath.Join("testdata", "released", name+".txt")
 		slices.Sort(has)

@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newReset(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newReset(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var yes, all, forget bool
 	var file string
 	c := &cobra.Command{

@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newRestore(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newRestore(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var consent nameConfirmation
 	var file, identity string
 	c := &cobra.Command{

@@ -18,8 +18,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newStatus(components Components) *cobra.Command {
-	f := &clusterFlags{components: components}
+func newStatus(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps}
 	var watch bool
 	var interval time.Duration
 	c := &cobra.Command{

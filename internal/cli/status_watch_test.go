@@ -166,7 +166,7 @@ func TestWatchFlags(t *testing.T) {
 		{[]string{"--watch", "--interval", "1s", "none.yaml"}, "none.yaml"},
 		{[]string{"-w", "none.yaml"}, "none.yaml"},
 	} {
-		cmd := newStatus(nil)
+		cmd := newStatus(dependencies{})
 		cmd.SetArgs(c.args)
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {

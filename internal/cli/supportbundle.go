@@ -25,8 +25,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-func newSupportBundle(components Components) *cobra.Command {
-	f := &clusterFlags{components: components, bundleOptional: true}
+func newSupportBundle(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps, bundleOptional: true}
 	var out string
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",

@@ -15,7 +15,7 @@ func TestValidate(t *testing.T) {
 		"- {name: m1, address: 198.18.0.11, roles: [control-plane]}\n"
 	var stderr bytes.Buffer
 	run := func(content string, args ...string) (string, error) {
-		root := newRoot(nil)
+		root := newRoot(dependencies{})
 		root.SetArgs(append([]string{"validate", "-"}, args...))
 		root.SetIn(strings.NewReader(content))
 		var out bytes.Buffer
@@ -62,7 +62,7 @@ func TestValidate(t *testing.T) {
 // "kubewright plan" prints warnings about the cluster file too. In this test, the command fails before any host is
 // contacted.
 func TestPlanWarns(t *testing.T) {
-	root := newRoot(nil)
+	root := newRoot(dependencies{})
 	root.SetArgs([]string{"plan", "-", "--store", t.TempDir(), "--kubernetes", "v1.36.4"})
 	root.SetIn(strings.NewReader("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: home\n" +
 		"kubernetesVersion: v1.37.1\nhosts:\n- {name: m1, address: 127.0.0.1, roles: [control-plane]}\n" +
