@@ -22,7 +22,11 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 	member := plan.Step{Group: cluster.ControlPlanes, Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")},
 		Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}
 	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
-		f.Kubernetes.RuntimeRoot = container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause")))
+		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause")))
+		if !own {
+			t.Fatal("RootIn does not recognize the generated configuration")
+		}
+		f.Kubernetes.RuntimeRoot = root
 		steps, warnings := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f},
 			Bundle: testBundle()})
 		got := plan.Wire(append(steps, member))[0].Restores

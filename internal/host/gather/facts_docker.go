@@ -2,8 +2,6 @@ package gather
 
 import (
 	"encoding/json"
-	"path"
-	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -29,25 +27,6 @@ func (g *gatherer) docker(unit resource.UnitState) facts.Docker {
 	if unit.Active == "active" { // otherwise the query would start Docker through docker.socket
 		d = docker.API(facts.DockerSocket).Describe(g.ctx)
 	}
-	config := g.content(container.ConfigPath)
-	d.ContainerdRoot, d.ContainerdBundled = containerdRoot(string(config)), container.RootIn(config) != ""
+	d.ContainerdRoot, d.ContainerdBundled = container.RootIn(g.content(container.ConfigPath))
 	return d
-}
-
-// containerdRoot returns containerd's data directory from a config.toml, which need not be Kubewright's.
-func containerdRoot(config string) string {
-	for line := range strings.Lines(config) {
-		key, value, _ := strings.Cut(line, "=")
-		key, value = strings.Trim(key, " \t\"'"), strings.TrimSpace(value)
-		if strings.HasPrefix(key, "[") { // plugin sections have their own root keys
-			break
-		}
-		if key != "root" || value == "" {
-			continue
-		}
-		if root, _, _ := strings.Cut(value[1:], value[:1]); root != "" {
-			return path.Clean(root)
-		}
-	}
-	return "/var/lib/containerd"
 }

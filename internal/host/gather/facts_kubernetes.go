@@ -115,9 +115,12 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			k.EarlierCNI = append(k.EarlierCNI, facts.CNIDir+"/"+name)
 		}
 	}
-	k.RuntimeRoot = container.RootIn(g.content(container.ConfigPath))
+	config := g.content(container.ConfigPath)
 	if k.Runtime == "cri-o" {
-		k.RuntimeRoot = container.RootIn(g.content(crio.ConfigPath))
+		config = g.content(crio.ConfigPath)
+	}
+	if root, own := container.RootIn(config); own {
+		k.RuntimeRoot = root
 	}
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])

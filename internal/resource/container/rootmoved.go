@@ -1,7 +1,6 @@
 package container
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,26 +12,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
-
-// ConfigPath is the path of containerd's configuration file.
-const ConfigPath = "/etc/containerd/config.toml"
-
-// RootIn returns the root directory in a containerd configuration, or "" if Kubewright did not write the configuration.
-func RootIn(config []byte) string {
-	if !bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {
-		return ""
-	}
-	root, _ := strconv.Unquote(quotedRoot(config)) // empty if no root is set
-	return root
-}
-
-const rootKey = "\nroot = "
-
-func quotedRoot(config []byte) string {
-	_, rest, _ := strings.Cut(string(config), rootKey)
-	quoted, _ := strconv.QuotedPrefix(rest)
-	return quoted
-}
 
 // RootMoved moves containerd's data to a new root directory. If containerd were simply restarted with an empty root, it
 // would have no images and would lose track of the containers that still run and hold their ports.
@@ -65,8 +44,8 @@ func (RootMoved) Destructive() {}
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	config, err := resource.ReadIfExists(env, ConfigPath)
-	from := RootIn(config)
-	if err != nil || from == "" || from == r.To {
+	from, own := RootIn(config)
+	if err != nil || !own || from == r.To {
 		return o, err
 	}
 	if used, err := holdsData(env, from); err != nil || !used {
@@ -201,7 +180,8 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err != nil {
 		return err
 	}
-	moved := strings.Replace(string(config), rootKey+quotedRoot(config), rootKey+strconv.Quote(r.To), 1)
+	quoted, _ := findRoot(config)
+	moved := strings.Replace(string(config), rootKey+quoted, rootKey+strconv.Quote(r.To), 1)
 	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
 		return err
 	}

@@ -69,7 +69,8 @@ func TestRootMoves(t *testing.T) {
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
-			if config, _ := resource.ReadFile(env, container.ConfigPath); container.RootIn(config) != c.root {
+			config, _ := resource.ReadFile(env, container.ConfigPath)
+			if root, own := container.RootIn(config); !own || root != c.root {
 				t.Errorf("the configuration is %s; want root %s", config, c.root)
 			}
 			if tasks, _ := env.Files.List(pods.Tasks); len(tasks) > 0 != c.podsStay {
