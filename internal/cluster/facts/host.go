@@ -139,6 +139,17 @@ func (h Host) InterfaceOf(a netip.Addr) (name string, prefix netip.Prefix, found
 	return "", netip.Prefix{}, false
 }
 
+// MTUOf returns the MTU of the interface that has an address, or 0 if it is unknown.
+func (h Host) MTUOf(a netip.Addr) int {
+	name, _, _ := h.InterfaceOf(a)
+	for _, i := range h.Interfaces {
+		if i.Name == name {
+			return i.MTU
+		}
+	}
+	return 0
+}
+
 // OS identifies the operating system, as in os-release(5).
 type OS struct {
 	ID      string   `json:"id"`      // "debian"

@@ -67,21 +67,11 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 // mtuOf returns the MTU from the cluster file, or else the MTU of the interface with the node's internal address. It
 // subtracts no encapsulation overhead. It returns 0 if the MTU is unknown.
 func mtuOf(in component.Context, h v1alpha1.Host) int {
-	if in.Cluster.Network.MTU > 0 || len(h.InternalAddresses) == 0 {
+	if in.Cluster.Network.MTU > 0 {
 		return in.Cluster.Network.MTU
 	}
-	a, err := netip.ParseAddr(h.InternalAddresses[0])
-	if err != nil {
-		return 0
-	}
-	f := in.Hosts[h.Name]
-	name, _, _ := f.InterfaceOf(a)
-	for _, i := range f.Interfaces {
-		if i.Name == name {
-			return i.MTU
-		}
-	}
-	return 0
+	a, _ := netip.ParseAddr(cluster.NodeAddress(h))
+	return in.Hosts[h.Name].MTUOf(a)
 }
 
 // routedConfiguration returns the CNI configuration of the routed plugin. It uses the same network name (cbr0) and

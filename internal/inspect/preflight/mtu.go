@@ -19,19 +19,16 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	least, most := 0, 0
 	for _, h := range c.Nodes() {
 		a, _ := netip.ParseAddr(cluster.NodeAddress(h))
-		name, _, _ := hosts[h.Name].InterfaceOf(a)
-		for _, i := range hosts[h.Name].Interfaces {
-			if i.Name != name || i.MTU == 0 {
-				continue
-			}
-			fits := i.MTU - network.Overhead(c, a)
-			if most = max(most, fits); least == 0 || fits < least {
-				least, smallest = fits, plan.Finding{Host: h.Name,
-					Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name,
-						i.MTU),
-					Remedy: fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file",
-						fits)}
-			}
+		mtu := hosts[h.Name].MTUOf(a)
+		if mtu == 0 {
+			continue
+		}
+		fits := mtu - network.Overhead(c, a)
+		if most = max(most, fits); least == 0 || fits < least {
+			name, _, _ := hosts[h.Name].InterfaceOf(a)
+			least, smallest = fits, plan.Finding{Host: h.Name,
+				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, mtu),
+				Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
 		}
 	}
 	if c.Network.MTU > 0 {

@@ -50,11 +50,8 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	var all []int
 	for _, h := range c.Nodes() {
 		a, _ := netip.ParseAddr(cluster.NodeAddress(h))
-		name, _, _ := hosts[h.Name].InterfaceOf(a)
-		for _, i := range hosts[h.Name].Interfaces {
-			if i.Name == name && i.MTU > 0 {
-				all = append(all, i.MTU)
-			}
+		if mtu := hosts[h.Name].MTUOf(a); mtu > 0 {
+			all = append(all, mtu)
 		}
 	}
 	if len(all) == 0 {
