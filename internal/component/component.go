@@ -112,17 +112,7 @@ func (c Context) AllFacts() map[string]facts.Host {
 	return every
 }
 
-// HasAPIServer reports whether a host currently has an API server manifest.
-func HasAPIServer(f facts.Host) bool {
-	_, exists := f.Kubernetes.Manifests["kube-apiserver.yaml"]
-	return exists
+// Runtime returns the desired container runtime of a host.
+func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
+	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
 }
-
-// ControlPlanePods returns the names of the control plane's static Pods. It excludes etcd, which must keep running
-// until its member is removed.
-func ControlPlanePods() []string {
-	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
-}
-
-// SeparatesEvents reports whether a host's API server stores events in a separate etcd cluster.
-func SeparatesEvents(f facts.Host) bool { return f.Kubernetes.Settings[facts.EtcdOverrides] != "" }

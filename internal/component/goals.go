@@ -34,7 +34,7 @@ var (
 	// StaticPods means that the host's kubelet is ready to run static Pods. The kubelet component provides this goal,
 	// unless the running kubelet already manages those Pods.
 	StaticPods = onHost("kubelet for static Pods")
-	// Drained means that the host's node is drained. The node component provides this goal if transition.Drains is true.
+	// Drained means that the host's node is drained. The node component provides this goal (see transition.Drains).
 	Drained = onHost("drained node")
 	// Kubelet means that the host's kubelet is configured and healthy. The kubelet component provides this goal.
 	Kubelet = onHost("kubelet")

@@ -79,7 +79,8 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 func componentSteps(c component.Context, preparesHosts bool, omitted omissions) (steps []plan.Step,
 	problems []plan.Finding) {
 	if preparesHosts {
-		problems = slices.Concat(preflight.PortsInUse(c), inventory.SharedAddresses(c.Cluster, c.Hosts), preflight.SmallMTU(c.Cluster, c.Hosts))
+		problems = slices.Concat(preflight.PortsInUse(c), inventory.SharedAddresses(c.Cluster, c.Hosts),
+			preflight.SmallMTU(c.Cluster, c.Hosts))
 	}
 	for _, one := range c.All {
 		if one.PreparesHosts == preparesHosts {
