@@ -190,7 +190,8 @@ func TestDrainANode(t *testing.T) {
 		t.Fatalf("apply did not write the identity file: %v", before)
 	}
 	c.api.Put(
-		`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a, ownerReferences: [{controller: true, apiVersion: apps/v1, kind: ReplicaSet, name: x, uid: x}]},
+		`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a,
+		ownerReferences: [{controller: true, apiVersion: apps/v1, kind: ReplicaSet, name: x, uid: x}]},
 		spec: {nodeName: w1}, status: {phase: Running}}`)
 	var words []string
 	ask := func(p *plan.Plan) error {
@@ -308,7 +309,8 @@ func TestJoin(t *testing.T) {
 	_, port, _ := net.SplitHostPort(c.api.Address)
 	form := regexp.MustCompile(
 		fmt.Sprintf(
-			`^kubeadm join api\.prod\.internal:%s --token ([a-z0-9]{6})\.([a-z0-9]{16}) --discovery-token-ca-cert-hash %s$`, port, pins[0]))
+			`^kubeadm join api\.prod\.internal:%s --token ([a-z0-9]{6})\.([a-z0-9]{16}) `+
+				`--discovery-token-ca-cert-hash %s$`, port, pins[0]))
 	parts := form.FindStringSubmatch(j.Command)
 	if parts == nil || j.Hosts != "127.0.0.1 api.prod.internal" || time.Until(j.Until) > time.Hour {
 		t.Fatalf("got %+v", j)

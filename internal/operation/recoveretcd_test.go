@@ -120,10 +120,11 @@ func TestRecoverEtcd(t *testing.T) {
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	recovers := func(answer error) (operation.EtcdRecovery, error) {
 		var seen operation.EtcdRecovery
-		err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1", func(r operation.EtcdRecovery) error {
-			seen = r
-			return answer
-		})
+		err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1",
+			func(r operation.EtcdRecovery) error {
+				seen = r
+				return answer
+			})
 		return seen, err
 	}
 	asFound := l.machines["c2"].State()
@@ -178,18 +179,20 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0",
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	var unreachable []string
-	err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1", func(r operation.EtcdRecovery) error {
-		unreachable = r.Unreachable
-		return nil
-	})
+	err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1",
+		func(r operation.EtcdRecovery) error {
+			unreachable = r.Unreachable
+			return nil
+		})
 	if err == nil || !strings.Contains(err.Error(), "run the same command again") ||
 		!slices.Equal(unreachable, []string{"c2", "c3"}) || !strings.Contains(l.content(t, "c1", etcdManifest),
 		"force-new-cluster") {
 		t.Errorf("%q, %v", unreachable, err)
 	}
-	if err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c2", func(operation.EtcdRecovery) error {
-		return nil
-	}); err == nil || !strings.Contains(err.Error(), "no route to host") {
+	if err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c2",
+		func(operation.EtcdRecovery) error {
+			return nil
+		}); err == nil || !strings.Contains(err.Error(), "no route to host") {
 		t.Errorf("recovering from an unreachable host returned %v", err)
 	}
 }

@@ -17,6 +17,7 @@ func called(name, cluster, clusterName string) facts.Host {
 }
 
 func TestWhoseHostsAreReset(t *testing.T) {
+	in := clustertest.HostInCluster
 	all := []string{"c1", "c2", "c3", "w1", "w2"}
 	for _, c := range []struct {
 		name    string
@@ -26,22 +27,22 @@ func TestWhoseHostsAreReset(t *testing.T) {
 		unclear string
 	}{
 		{name: "core hosts agree",
-			hosts: map[string]facts.Host{"c1": clustertest.HostInCluster("c1", "x"), "c2": clustertest.HostInCluster("c2", "x"),
-				"w1": clustertest.HostInCluster("w1", "y")}, named: all, id: "x"},
+			hosts: map[string]facts.Host{"c1": in("c1", "x"), "c2": in("c2", "x"),
+				"w1": in("w1", "y")}, named: all, id: "x"},
 		{name: "one core host, with a matching cluster name",
 			hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
-				"c2": clustertest.HostInCluster("c2", "")}, named: all, id: "x"},
+				"c2": in("c2", "")}, named: all, id: "x"},
 		{name: "one of them is foreign",
-			hosts:   map[string]facts.Host{"c1": clustertest.HostInCluster("c1", "x"), "c2": clustertest.HostInCluster("c2", "")},
+			hosts:   map[string]facts.Host{"c1": in("c1", "x"), "c2": in("c2", "")},
 			named:   all,
 			unclear: "only 1 of 3 control-plane and etcd hosts belong to it, and its name is not prod"},
-		{name: "core hosts are reset, a worker remains", hosts: map[string]facts.Host{"c1": clustertest.HostInCluster("c1", ""),
-			"c2": clustertest.HostInCluster("c2", ""), "c3": clustertest.HostInCluster("c3", ""), "w1": called("w1", "x", "prod")},
+		{name: "core hosts are reset, a worker remains", hosts: map[string]facts.Host{"c1": in("c1", ""),
+			"c2": in("c2", ""), "c3": in("c3", ""), "w1": called("w1", "x", "prod")},
 			named: all, id: "x", unclear: "no control-plane or etcd host in the cluster file belongs to a cluster"},
-		{name: "core hosts have no ID, a worker is foreign", hosts: map[string]facts.Host{"c1": clustertest.HostInCluster("c1", ""),
-			"c2": clustertest.HostInCluster("c2", ""), "c3": clustertest.HostInCluster("c3", ""), "w1": clustertest.HostInCluster("w1", "y")},
+		{name: "core hosts have no ID, a worker is foreign", hosts: map[string]facts.Host{"c1": in("c1", ""),
+			"c2": in("c2", ""), "c3": in("c3", ""), "w1": in("w1", "y")},
 			named: all, unclear: "no control-plane or etcd host in the cluster file belongs to a cluster"},
-		{name: "core hosts have no ID, workers differ", hosts: map[string]facts.Host{"c1": clustertest.HostInCluster("c1", ""),
+		{name: "core hosts have no ID, workers differ", hosts: map[string]facts.Host{"c1": in("c1", ""),
 			"w1": called("w1", "x", "prod"), "w2": called("w2", "y", "prod")},
 			named: all, unclear: "the named hosts belong to different clusters"},
 		{name: "hosts that are not named do not count", hosts: map[string]facts.Host{"w1": called("w1", "x", "prod"),
@@ -51,7 +52,7 @@ func TestWhoseHostsAreReset(t *testing.T) {
 			"c2": called("c2", "y", "prod"), "c3": called("c3", "x", "prod")}, named: all,
 			unclear: "belong to different clusters"},
 		{name: "core hosts disagree, one is named", hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
-			"c2": clustertest.HostInCluster("c2", "y")}, named: []string{"c2"},
+			"c2": in("c2", "y")}, named: []string{"c2"},
 			unclear: "belong to different clusters: c1 in cluster x; c2 in cluster y"},
 	} {
 		id, unclear := clusterToReset(clustertest.Model(t), c.hosts, c.named)
@@ -62,27 +63,28 @@ func TestWhoseHostsAreReset(t *testing.T) {
 }
 
 func TestWhatMayBeReset(t *testing.T) {
+	in := clustertest.HostInCluster
 	left := map[string]facts.InventoryHost{"old": {Name: "old", Address: "10.0.0.9", Machine: "machine of old"},
 		"unseen": {Name: "unseen", Address: "10.0.0.4"}}
-	hosts := map[string]facts.Host{"w1": clustertest.HostInCluster("w1", "x")}
+	hosts := map[string]facts.Host{"w1": in("w1", "x")}
 	for _, c := range []struct {
 		name, cluster, unclear string
 		i                      facts.Identity
 		want                   string
 	}{
-		{name: "w1", cluster: "x", i: clustertest.HostInCluster("w1", "x").Identity},
-		{name: "w1", cluster: "x", i: clustertest.HostInCluster("w1", "").Identity},
-		{name: "w1", cluster: "x", i: clustertest.HostInCluster("w1", "y").Identity,
+		{name: "w1", cluster: "x", i: in("w1", "x").Identity},
+		{name: "w1", cluster: "x", i: in("w1", "").Identity},
+		{name: "w1", cluster: "x", i: in("w1", "y").Identity,
 			want: "w1 was not reset: it belongs to another cluster, called y (y)"},
-		{name: "w1", unclear: "nobody knows", i: clustertest.HostInCluster("w1", "x").Identity,
+		{name: "w1", unclear: "nobody knows", i: in("w1", "x").Identity,
 			want: "may not be the cluster in the cluster file: nobody knows. Bring the"},
-		{name: "w1", unclear: "nobody knows", i: clustertest.HostInCluster("w1", "").Identity},
-		{name: "w1", cluster: "x", unclear: "nobody knows", i: clustertest.HostInCluster("w1", "x").Identity},
-		{name: "old", cluster: "x", i: clustertest.HostInCluster("old", "x").Identity},
-		{name: "old", cluster: "x", i: clustertest.HostInCluster("other", "x").Identity,
+		{name: "w1", unclear: "nobody knows", i: in("w1", "").Identity},
+		{name: "w1", cluster: "x", unclear: "nobody knows", i: in("w1", "x").Identity},
+		{name: "old", cluster: "x", i: in("old", "x").Identity},
+		{name: "old", cluster: "x", i: in("other", "x").Identity,
 			want: "the machine at 10.0.0.9 was not reset: it is not the old that was removed"},
-		{name: "unseen", cluster: "x", i: clustertest.HostInCluster("unseen", "x").Identity},
-		{name: "unseen", cluster: "x", i: clustertest.HostInCluster("w1", "x").Identity,
+		{name: "unseen", cluster: "x", i: in("unseen", "x").Identity},
+		{name: "unseen", cluster: "x", i: in("w1", "x").Identity,
 			want: "the machine at 10.0.0.4 was not reset: it is now w1"},
 	} {
 		r := resetScope{inFile: clustertest.Model(t).Hosts, named: []string{c.name}, left: left,
@@ -96,10 +98,11 @@ func TestWhatMayBeReset(t *testing.T) {
 
 // A member of a running etcd cannot be reset individually: it would lose its data and still count toward the quorum.
 func TestWhoIsNeeded(t *testing.T) {
+	in := clustertest.HostInCluster
 	ids := map[string]string{"c1": "a", "c2": "b", "c3": "c", "old": "d"}
 	// runningHosts returns the facts of a host whose etcd member list contains the given hosts.
 	runningHosts := func(name string, quorum bool, members ...string) facts.Host {
-		f := clustertest.HostInCluster(name, "x")
+		f := in(name, "x")
 		f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true, ID: ids[name],
 			Quorum: quorum}}
 		for _, m := range members {
@@ -116,9 +119,9 @@ func TestWhoIsNeeded(t *testing.T) {
 	begun := runningHosts("c3", false, "c1", "c2", "c3")
 	begun.Kubernetes.Formed = false
 	three := []string{"c1", "c2", "c3"}
-	plane := clustertest.HostInCluster("c1", "x")
+	plane := in("c1", "x")
 	plane.Kubernetes = facts.Kubernetes{Formed: true, CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
-	events := clustertest.HostInCluster("c3", "x")
+	events := in("c3", "x")
 	events.Kubernetes = facts.Kubernetes{Formed: true, Events: runningHosts("c3", true, three...).Kubernetes.Etcd}
 	c1, c2, c3 := runningHosts("c1", true, three...), runningHosts("c2", true, three...),
 		runningHosts("c3", true, three...)
@@ -128,12 +131,12 @@ func TestWhoIsNeeded(t *testing.T) {
 		named []string
 		want  string
 	}{
-		{name: "a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": clustertest.HostInCluster("w1", "x")},
+		{name: "a worker", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": in("w1", "x")},
 			named: []string{"w1"}},
 		{name: "a member", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3}, named: []string{"c3"},
 			want: "c3: nothing was reset: the host runs a member of etcd"},
 		{name: "a member and a worker",
-			hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": clustertest.HostInCluster("w1", "x")},
+			hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3, "w1": in("w1", "x")},
 			named: []string{"w1", "c3"}, want: "c3: nothing was reset: the host runs a member of etcd"},
 		{name: "all members, but not all hosts", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3},
 			named: three, want: "c1, c2, c3: nothing was reset: the host runs a member"},
@@ -146,7 +149,7 @@ func TestWhoIsNeeded(t *testing.T) {
 		{name: "all hosts", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3},
 			named: []string{"c3", "w2", "c1", "w1", "c2"}},
 		{name: "a cluster that was never bootstrapped",
-			hosts: map[string]facts.Host{"c1": clustertest.HostInCluster("c1", "x"), "c3": begun},
+			hosts: map[string]facts.Host{"c1": in("c1", "x"), "c3": begun},
 			named: []string{"c3"}},
 		{name: "the member has no data", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": empty},
 			named: []string{"c3"}},

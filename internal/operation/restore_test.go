@@ -2,13 +2,10 @@ package operation
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // etcd revisions never decrease, even if an old backup is restored after a newer backup.
@@ -51,19 +48,5 @@ func TestClosure(t *testing.T) {
 	}
 	if !slices.Equal(names, []string{"a", "b", "api", "c"}) {
 		t.Errorf("got steps %v", names)
-	}
-}
-
-// An unfinished restore blocks all other changes, and is the only finding in the status.
-func TestInterruptedRestore(t *testing.T) {
-	w := status.newWorld(t)
-	f := w.hosts["cp2"]
-	f.Kubernetes.Restoring = &facts.Restoring{ID: "1", Backup: "prod-1"}
-	w.hosts["cp2"] = f
-	w.stopAPI()
-	s := w.look()
-	if s.Healthy || len(s.Findings) != 1 ||
-		!strings.Contains(s.Findings[0].Message, "from backup prod-1 was interrupted") {
-		t.Errorf("got findings %+v", s.Findings)
 	}
 }

@@ -566,7 +566,7 @@ func TestInterruptedReset(t *testing.T) {
 	})
 }
 
-// Session.Forget drops a removed host from the inventory even if the host is dead or its address now belongs to another
+// Forget drops a removed host from the inventory even if the host is dead or its address now belongs to another
 // machine.
 func TestForget(t *testing.T) {
 	calm(t, func(f *simFleet) {
@@ -646,7 +646,8 @@ func TestForgetKeepsOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		if known := operation.ResettableHosts(s.Session); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
+		known := operation.ResettableHosts(s.Session)
+		if slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
 			t.Errorf("after forgetting %s, the known hosts are %q", last[0], known)
 		}
 	})
@@ -671,7 +672,7 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 	})
 }
 
-// Session.Log explains why a host is unreachable. It reports a lost agent only for a host that was connected before.
+// logs.Read explains why a host is unreachable. It reports a lost agent only for a host that was connected before.
 func TestLogOfDeadHost(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -700,7 +701,8 @@ func TestLogOfDeadHost(t *testing.T) {
 					return
 				}
 				f.hosts["c0"].rise(true)
-				_, err := logs.Read(context.Background(), s.Session, logs.Request{Host: "c0", Component: "kubelet", Lines: 1})
+				_, err := logs.Read(context.Background(), s.Session,
+					logs.Request{Host: "c0", Component: "kubelet", Lines: 1})
 				if _, lost := errors.AsType[*agent.LostError](err); lost {
 					t.Errorf("after the host is back, Log returns %v", err)
 				}

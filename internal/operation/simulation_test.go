@@ -160,7 +160,7 @@ func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 }
 
 // members returns the other hosts in a host's disruption group, and how many of them must be healthy while the host is
-// disrupted. It restates the rules of the function groups in session.go.
+// disrupted. It restates the rules of all.Groups.
 func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 	group := h.name[:1]
 	for _, name := range f.names {

@@ -13,13 +13,11 @@ import (
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
-	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -29,7 +27,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
@@ -147,9 +144,12 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
 	c, c1 := clustertest.Model(t), clustertest.HostInCluster("c1", "x")
 	c1.Inventory = inventoryWith(c)
-	all, _ := inventory.Desired(c, map[string]facts.Host{"c1": c1, "w1": clustertest.HostInCluster("c3", "x")}, nil, nil, nil)
-	if got := inventory.names(all); !slices.Contains(got, "w1/machine of w1") {
-		t.Errorf("the inventory is %q", got)
+	hosts := map[string]facts.Host{"c1": c1, "w1": clustertest.HostInCluster("c3", "x")}
+	got, _ := inventory.Desired(c, hosts, nil, nil, nil)
+	if !slices.ContainsFunc(got.Hosts, func(h facts.InventoryHost) bool {
+		return h.Name == "w1" && h.Machine == "machine of w1"
+	}) {
+		t.Errorf("the inventory is %+v", got)
 	}
 }
 
@@ -195,7 +195,8 @@ func TestCAKeysOnAWorker(t *testing.T) {
 	f.Kubernetes.CAs = w.Hosts["cp1"].Kubernetes.CAs
 	w.Hosts["w1"] = f
 	w.Hosts = inventory.CredibleFacts(w.Cluster, w.Hosts)
-	if steps, _ := all.Standard(clustertest.Everything())(w); !slices.Equal(clustertest.HostsOf(steps, "no CA keys"), []string{"w1"}) {
+	steps, _ := all.Standard(clustertest.Everything())(w)
+	if !slices.Equal(clustertest.HostsOf(steps, "no CA keys"), []string{"w1"}) {
 		t.Error("the keys stay on the worker")
 	}
 	if checkKeysSurvive(w.Cluster, w.Hosts, []string{"cp1", "cp2", "cp3"}) == nil {
@@ -228,8 +229,12 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 		{"whether an upgrade has passed the point of no return",
 			facts.Kubernetes{Manifests: map[string]string{"etcd.yaml": "registry.k8s.io/etcd:9.9.9-0"}},
 			func(w all.Input) any {
-				return w.upgrade().newerEtcd(&bundle.Bundle{
-					Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.4-0"}}})
+				w.Cluster.KubernetesVersion = "v1.37.1"
+				state := upgrade.State{Cluster: w.Cluster, Hosts: maps.Clone(w.Hosts)}
+				state.Hosts["cp1"] = facts.Host{Kubernetes: facts.Kubernetes{
+					Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.0"}}}
+				_, findings := state.Stage(clustertest.Everything())
+				return clustertest.Blocking(findings)
 			}},
 	} {
 		w := alltest.InputFor(t, clustertest.PlanesFile+clustertest.WorkerFile, func(name string, f *facts.Host) {
@@ -247,33 +252,5 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 		if got := c.decide(w); !reflect.DeepEqual(got, want) {
 			t.Errorf("a worker decides %s: %+v, want %+v", c.name, got, want)
 		}
-	}
-}
-
-func TestWorkerDoesNotSelectThePatchVersion(t *testing.T) {
-	w := upgrade.runningAt(t, "v1.36.4", "kubernetesVersion: v1.37.1\n")
-	w.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8"), clustertest.EverythingOf("v1.36.4")}
-	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.36.8"}}
-	if got, _ := w.upgrade().Stage(w.Bundles[0]); got.Bundle.Kubernetes != "v1.36.4" {
-		t.Errorf("the first stage uses %s, want v1.36.4", got.Bundle.Kubernetes)
-	}
-}
-
-func TestCAOfAWorkerIsNotInstalled(t *testing.T) {
-	c := clustertest.RingCluster(t, "")
-	keys, path := alltest.FreshKeys(t, c), credential.CACertificatePath(pki.Kubernetes)
-	worker := clustertest.FactsWithKeys(map[string][]byte{path: slices.Concat(keys[path], alltest.FreshKeys(t, c)[path])})
-
-	restore := keyring.New(clustertest.Machines{}.Fetch)
-	restore.backupFiles = maps.Clone(keys)
-	got, problems := restore.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": worker})
-	if got.Certificates[pki.Kubernetes] != string(keys[path]) || len(problems) > 0 {
-		t.Errorf("a restore does not use the CA of the backup; findings: %v", problems)
-	}
-
-	plane := clustertest.FactsWithKeys(clustertest.Without(keys, path, credential.CAKeyPath(pki.Kubernetes)))
-	_, problems = keyring.New(clustertest.Machines{}.Fetch).observe(c, map[string]facts.Host{"cp1": plane, "w1": worker})
-	if len(clustertest.Blocking(problems)) == 0 {
-		t.Errorf("only a worker has the CA, and the plan is not blocked: %v", problems)
 	}
 }

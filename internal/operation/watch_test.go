@@ -96,8 +96,8 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 		defer s.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err := status.Watch(ctx, s.Session, time.Hour, func() {}, func(status.Status) error { return nil }); !errors.Is(err,
-			context.DeadlineExceeded) {
+		err := status.Watch(ctx, s.Session, time.Hour, func() {}, func(status.Status) error { return nil })
+		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}
 		broken := errors.New("nobody reads")
