@@ -37,8 +37,8 @@ type Apply struct {
 
 // Needs implements Operation.
 func (a Apply) Needs() engine.Needs {
-	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Keys: a.Components != nil, Rotations: true,
-		Preflight: &engine.Preflight{Kubernetes: a.Kubernetes, Bundles: a.Bundles}}
+	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Keys: a.Components != nil,
+		Rotations: true, Preflight: &engine.Preflight{Kubernetes: a.Kubernetes, Bundles: a.Bundles}}
 }
 
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
@@ -64,8 +64,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
-	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep, Reversible: !upgrade.ChangesMinor(c, v.Hosts),
-		Urgent: v.Keys.Compromised}
+	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
+		Reversible: !upgrade.ChangesMinor(c, v.Hosts), Urgent: v.Keys.Compromised}
 	if v.Keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	}

@@ -50,7 +50,8 @@ func ListBackups(ctx context.Context, s *engine.Session) (all []KeptBackup, unre
 	return listBackupsWithKeys(ctx, s, backup.KeyFile{})
 }
 
-func listBackupsWithKeys(ctx context.Context, s *engine.Session, keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
+func listBackupsWithKeys(ctx context.Context, s *engine.Session,
+	keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
 	reports, unreachable := backupReports(ctx, s)
 	trust := keys.Trust()
 	var copies []KeptBackup
@@ -126,7 +127,7 @@ func BackupSigner(ctx context.Context, s *engine.Session) (backup.Signer, error)
 	return "", errors.New("the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
 }
 
-// mergeBackups verifies the copies of backups and returns one entry per name, in the order of Session.Backups. Among
+// mergeBackups verifies the copies of backups and returns one entry per name, in the order of ListBackups. Among
 // copies with the same name, only those with the best verdict count, so a forged copy cannot hide a real one.
 func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 	for i := range copies {

@@ -12,7 +12,8 @@ import (
 
 // OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server
 // until use returns.
-func OpenBackup(ctx context.Context, s *engine.Session, name string, use func(name string, kubeconfig []byte) error) error {
+func OpenBackup(ctx context.Context, s *engine.Session, name string,
+	use func(name string, kubeconfig []byte) error) error {
 	k, err := FindBackup(ctx, s, name)
 	if err != nil {
 		return err

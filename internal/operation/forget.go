@@ -61,11 +61,13 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 	if err != nil {
 		return engine.Round{}, err
 	}
-	r := engine.Round{Findings: slices.Concat(v.RefusedRenames, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)),
+	r := engine.Round{
+		Findings: slices.Concat(v.RefusedRenames, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)),
 		Explain: func(err error) error {
-			return fmt.Errorf("%s: not removed from the inventory of every control plane: %w", strings.Join(names, ", "),
-				err)
-		}}
+			return fmt.Errorf("%s: not removed from the inventory of every control plane: %w",
+				strings.Join(names, ", "), err)
+		},
+	}
 	named := func(h facts.InventoryHost) bool { return slices.Contains(names, h.Name) }
 	for _, s := range steps {
 		stored := v.Hosts[s.Host].Inventory

@@ -129,8 +129,8 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 		if r.resumed {
 			steps = append(r.in.StopOthers(), restart)
 		}
-		return engine.Round{Steps: steps, Then: r.at(checkQuorum), Explain: advise("The member may still drop all other " +
-			"members each time it starts: run the same command again before anything else")}, err
+		return engine.Round{Steps: steps, Then: r.at(checkQuorum), Explain: advise("The member may still drop all " +
+			"other members each time it starts: run the same command again before anything else")}, err
 	}
 	host, name := r.in.Host.Name, r.in.Etcd.Name
 	f, answered := v.Hosts[host]
@@ -138,8 +138,8 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 	case !answered:
 		return engine.Round{}, fmt.Errorf("cannot tell whether etcd has a quorum now: %s", v.Missing[host])
 	case !e.Quorum:
-		return engine.Round{}, fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" "+
-			"shows its log", host, e.Unhealthy, host, name)
+		return engine.Round{}, fmt.Errorf("%s: the etcd member is running but has no quorum: %s. "+
+			"\"kubewright logs %s %s\" shows its log", host, e.Unhealthy, host, name)
 	}
 	return engine.Round{}, nil
 }

@@ -49,8 +49,8 @@ func LastHealthy(ctx context.Context, s *engine.Session) (StoredConfig, error) {
 	return newest, nil
 }
 
-// ReadStoredConfig reads the last applied cluster file from a host or, if the healthy argument is true, the last file with
-// which the cluster was healthy. It takes no locks and changes nothing.
+// ReadStoredConfig reads the last applied cluster file from a host or, if the healthy argument is true, the last file
+// with which the cluster was healthy. It takes no locks and changes nothing.
 func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healthy bool) (StoredConfig, error) {
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]

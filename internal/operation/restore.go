@@ -203,7 +203,8 @@ func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (Restor
 
 // compareBackup compares a fetched backup with the cluster's current objects, trying each reachable control plane until
 // one succeeds.
-func compareBackup(ctx context.Context, s *engine.Session, path string, fileKey []byte) (d backup.Difference, err error) {
+func compareBackup(ctx context.Context, s *engine.Session, path string,
+	fileKey []byte) (d backup.Difference, err error) {
 	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s), func(client *agent.Client, _ func(string)) (err error) {
 		d, err = client.CompareBackup(ctx, path, fileKey)
 		return err

@@ -60,8 +60,8 @@ func (r restoration) at(stage restoreStage) restoration {
 
 // Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
 func (r restoration) Needs() engine.Needs {
-	return engine.Needs{Leaving: true, ClusterID: r.apply.clusterID, Keys: r.stage == fetchBackup || r.stage == startAPI,
-		Nodes: r.stage == pruneStaleState}
+	return engine.Needs{Leaving: true, ClusterID: r.apply.clusterID,
+		Keys: r.stage == fetchBackup || r.stage == startAPI, Nodes: r.stage == pruneStaleState}
 }
 
 func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {

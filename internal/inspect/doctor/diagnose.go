@@ -71,11 +71,11 @@ type Drift struct {
 // kernelHours is how many hours of the kernel log are searched.
 const kernelHours = 6
 
-// Diagnose collects the same data as the status and the preflight checks, plus the errors in kernel logs, and determines the likely
-// causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan gives a reason why
-// that is impossible.
+// Diagnose collects the same data as the status and the preflight checks, plus the errors in kernel logs, and
+// determines the likely causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan
+// gives a reason why that is impossible.
 func Diagnose(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Diagnosis, error) {
-	status, err := status.Collect(ctx, s)
+	health, err := status.Collect(ctx, s)
 	if err != nil {
 		return Diagnosis{}, err
 	}
@@ -83,5 +83,5 @@ func Diagnose(ctx context.Context, s *engine.Session, apply engine.Operation, no
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	return v.diagnosis(status), ctx.Err()
+	return v.diagnosis(health), ctx.Err()
 }
