@@ -1,0 +1,153 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// withRuntimesInUse returns the cluster with internal addresses filled in and each host's runtime set to the one that
+// it currently uses. A host that has not been migrated yet is then not reported as unhealthy.
+func withRuntimesInUse(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
+	c = inventory.WithInternalAddresses(c, hosts)
+	for i, h := range c.Hosts {
+		c.Hosts[i].Runtime.Name = cmp.Or(hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name)
+	}
+	return c
+}
+
+// statusData holds the raw data from which a Status is computed.
+type statusData struct {
+	all       component.List
+	cluster   *cluster.Cluster
+	now       time.Time
+	hosts     map[string]facts.Host
+	missing   map[string]string         // why each unreachable host could not be reached
+	found     map[string]resource.Found // reports, by host
+	unhealthy map[string]map[string]string
+	lost      map[string]string // errors of hosts that failed after they had connected
+	// apiHost is the host that queried the API, or empty if none could.
+	apiHost string
+	api     resource.Found
+	addons  map[string]string
+	// noAPI is the reason why the API could not be queried.
+	noAPI  string
+	probes podProbes
+}
+
+// queryTime is the time limit for a host to report its status.
+const queryTime = 40 * time.Second
+
+// Collect collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
+// reports everything else.
+func Collect(ctx context.Context, s *engine.Session) (Status, error) {
+	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
+		lost: map[string]string{}, all: all.Declared()}
+	v.hosts, v.missing = s.Facts()
+	v.cluster = withRuntimesInUse(s.Cluster(), v.hosts)
+	var mu sync.Mutex
+	err := s.Fleet().Each(ctx, func(name string) {
+		h := v.cluster.Host(name)
+		if _, answered := v.hosts[name]; !answered || h == nil {
+			return
+		}
+		found, unhealthy, err := queryHost(ctx, s, &v, *h)
+		mu.Lock()
+		defer mu.Unlock()
+		v.found[name], v.unhealthy[name] = found, unhealthy
+		if err != nil {
+			v.lost[name] = err.Error()
+		}
+	})
+	if err != nil {
+		return Status{}, err
+	}
+	queryAPI(ctx, s, &v)
+	if err := probePodNetwork(ctx, s, &v, nil); err != nil {
+		return Status{}, err
+	}
+	return v.status(), ctx.Err()
+}
+
+// queryHost collects the health reports and probe results of the components on a host.
+func queryHost(ctx context.Context, s *engine.Session, v *statusData, h v1alpha1.Host) (found resource.Found,
+	unhealthy map[string]string, err error) {
+	limited, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	client, err := s.Fleet().Connected(limited, h.Name)
+	if err != nil {
+		return found, nil, err
+	}
+	reports, probes := v.all.Health(v.cluster, h)
+	if found, err = client.Look(limited, reports); err != nil {
+		return found, nil, err
+	}
+	unhealthy, err = client.Check(limited, probes)
+	if unhealthy != nil {
+		err = nil // probes that failed permanently are already in the returned map
+	}
+	return found, unhealthy, err
+}
+
+// queryAPI reads the state of nodes and workloads from the API, trying each ready control plane until one succeeds.
+func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
+	limited, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	var failed []string
+	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
+		if v.lost[h.Name] != "" {
+			failed = append(failed, h.Name+": "+v.lost[h.Name])
+			continue
+		}
+		client, err := s.Fleet().Connected(limited, h.Name)
+		if err == nil {
+			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
+			var probes []resource.Probe
+			for _, r := range v.all.Rollouts(v.cluster, api) {
+				// a workload that waits for the user to install something is not healthy
+				r.After = kubeapi.Prerequisites{}
+				probes = append(probes, r)
+			}
+			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
+				kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)})
+			if err == nil {
+				var unhealthy error
+				if v.addons, unhealthy = client.Check(limited, probes); v.addons == nil && unhealthy != nil {
+					err = unhealthy
+				}
+			}
+		}
+		if err == nil {
+			v.apiHost = h.Name
+			return
+		}
+		failed = append(failed, h.Name+": "+err.Error())
+	}
+	if len(failed) == 0 {
+		failed = engine.NotReadyReasons(v.cluster, v.hosts, v.missing)
+	}
+	v.noAPI = "no API server is available: " + strings.Join(failed, "; ")
+}
+
+// unreachable returns the reason why a host's state could not be read, or "" if it could.
+func (v *statusData) unreachable(host string) string {
+	if _, answered := v.hosts[host]; !answered {
+		return "the host is unreachable: " + strings.TrimPrefix(v.missing[host], host+": ")
+	}
+	if why := v.lost[host]; why != "" {
+		return "the connection to the host was lost: " + strings.TrimPrefix(why, host+": ")
+	}
+	return ""
+}

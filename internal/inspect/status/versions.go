@@ -1,0 +1,93 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+)
+
+// addUpgradeFindings reports API servers that still emulate the previous minor version during an upgrade.
+func (v *statusData) addUpgradeFindings(f *findingList) {
+	for _, s := range (upgrade.State{Cluster: v.cluster, Hosts: v.hosts}).Servers() {
+		if s.EffectiveMinor < upgrade.Minor(s.Version) {
+			f.warn(s.Host,
+				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.Version, s.EffectiveMinor),
+				"Run \"kubewright plan\" to see what the upgrade is waiting for and whether it can be rolled back")
+		}
+	}
+}
+
+func addVersionFindings(f *findingList, s Status) {
+	if len(s.Versions) < 2 {
+		return
+	}
+	var all []string
+	for _, v := range s.Versions {
+		all = append(all, v.Version)
+	}
+	f.warn("", "Kubernetes versions differ: "+strings.Join(all, ", "),
+		"Run \"kubewright plan\" to see the remaining changes")
+	oldest, newest := "", ""
+	for _, c := range s.ControlPlanes {
+		if version := c.APIServer.Version; semver.IsValid(version) {
+			if oldest == "" || semver.Compare(version, oldest) < 0 {
+				oldest = version
+			}
+			if semver.Compare(version, newest) > 0 {
+				newest = version
+			}
+		}
+	}
+	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
+	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
+		"%d minor versions older"
+	for _, n := range s.Nodes {
+		switch {
+		case oldest == "" || !semver.IsValid(n.Version):
+		case semver.Compare(semver.MajorMinor(n.Version), semver.MajorMinor(oldest)) > 0:
+			f.fail(n.Name, fmt.Sprintf(newer, n.Version, oldest), applyRepairs)
+		case upgrade.Minor(newest)-upgrade.Minor(n.Version) > upgrade.MaxKubeletSkew:
+			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), applyRepairs)
+		}
+	}
+}
+
+// VersionStatus lists the components that run one Kubernetes version.
+type VersionStatus struct {
+	Version string `json:"version"`
+	// Of names the components that run this version, for example "kubelet on w1".
+	Of []string `json:"of"`
+}
+
+// versions returns the Kubernetes versions that are known to be running.
+func versions(s Status) []VersionStatus {
+	list := []VersionStatus{}
+	add := func(version, of string) {
+		if version == "" {
+			return
+		}
+		i := slices.IndexFunc(list, func(v VersionStatus) bool { return v.Version == version })
+		if i < 0 {
+			list = append(list, VersionStatus{Version: version})
+			i = len(list) - 1
+		}
+		list[i].Of = append(list[i].Of, of)
+	}
+	for _, c := range s.ControlPlanes {
+		add(c.APIServer.Version, "kube-apiserver on "+c.Host)
+		add(c.ControllerManager.Version, "kube-controller-manager on "+c.Host)
+		add(c.Scheduler.Version, "kube-scheduler on "+c.Host)
+	}
+	for _, n := range s.Nodes {
+		add(n.Version, "kubelet on "+n.Name)
+	}
+	slices.SortStableFunc(list, func(a, b VersionStatus) int {
+		return cmp.Or(semver.Compare(a.Version, b.Version), strings.Compare(a.Version, b.Version))
+	})
+	return list
+}
