@@ -106,7 +106,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		}
 		w.view.Pause()
 		defer w.view.Resume()
-		if err := showPlan(c, p, full); err != nil {
+		if err := showPlan(c.OutOrStdout(), p, full); err != nil {
 			return err
 		}
 		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)

@@ -95,8 +95,8 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	command string) ([]authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
-	asking := &prompter{c: c, view: view}
-	dialer, err := asking.dialer(dir, accept, func(m string) {
+	asking := newPrompter(consoleOf(c), view)
+	dialer, err := asking.dialer(c.Context(), dir, accept, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
 	})
 	if err != nil {

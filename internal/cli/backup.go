@@ -174,6 +174,7 @@ func orNewest(args []string) string {
 	return args[0]
 }
 
+// showBackup prints the details of a backup.
 func showBackup(out io.Writer, k operation.KeptBackup) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }

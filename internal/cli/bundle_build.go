@@ -54,7 +54,7 @@ version keep them until you pass --without.`,
 			if f.output == "json" {
 				return writeJSON(c.OutOrStdout(), result)
 			}
-			return showBuilt(c.OutOrStdout(), result, time.Since(start), f)
+			return showBuilt(c.OutOrStdout(), result, time.Since(start), f.storeFlag())
 		},
 	}
 	p := c.Flags()
@@ -83,8 +83,9 @@ func defaultDistro() string {
 	return ""
 }
 
-// showBuilt prints the build time of each rebuilt component, followed by a summary.
-func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, f *bundleFlags) error {
+// showBuilt prints the build time of each rebuilt component, followed by a summary. It appends storeFlag to the
+// command that it suggests.
+func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, storeFlag string) error {
 	built := slices.DeleteFunc(slices.Clone(r.Built), func(b build.Built) bool { return b.Unchanged })
 	slices.SortFunc(built, func(a, b build.Built) int { return int(b.Elapsed - a.Elapsed) })
 	if len(built) > 0 {
@@ -97,10 +98,10 @@ func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, f *bundleFla
 			return err
 		}
 	}
-	_,
-		err := fmt.Fprintf(w,
-		"Kubernetes %s: %d parts, %s, %d of %d components built, in %s\nTo list its contents, run: kubewright bundle show %s%s\n", r.Bundle.Name(), len(r.Bundle.Parts),
-		size(r.Bundle.Size), len(built), len(r.Built), round(elapsed), r.Bundle.Kubernetes, f.storeFlag())
+	_, err := fmt.Fprintf(w, "Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+
+		"To list its contents, run: kubewright bundle show %s%s\n",
+		r.Bundle.Name(), len(r.Bundle.Parts), size(r.Bundle.Size), len(built), len(r.Built), round(elapsed),
+		r.Bundle.Kubernetes, storeFlag)
 	return err
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"strings"
 	"text/tabwriter"
 
@@ -39,16 +40,21 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 						"\"kubewright bundle import\".\n", store.Dir())
 				return nil
 			}
-			t := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
-			for _, b := range list {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), size(b.Size),
-					b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
-			}
-			if err := t.Flush(); err != nil {
+			if err := showBundles(c.OutOrStdout(), list); err != nil {
 				return err
 			}
 			return damaged
 		},
 	}
+}
+
+// showBundles prints a table of bundles.
+func showBundles(w io.Writer, list []*bundle.Bundle) error {
+	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
+	for _, b := range list {
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), size(b.Size),
+			b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
+	}
+	return t.Flush()
 }

@@ -38,10 +38,10 @@ that command to finish.`,
 				return err
 			}
 			if dryRun || found.Empty() {
-				return f.showUnneeded(c.OutOrStdout(), found, "would be removed")
+				return f.printUnneeded(c.OutOrStdout(), found, "would be removed")
 			}
 			if !yes {
-				if err := f.showUnneeded(c.ErrOrStderr(), found, "will be removed"); err != nil {
+				if err := f.printUnneeded(c.ErrOrStderr(), found, "will be removed"); err != nil {
 					return err
 				}
 				err := ask(c, "Remove this data?", errors.New("nothing was removed"))
@@ -56,7 +56,7 @@ that command to finish.`,
 			if err != nil {
 				return err
 			}
-			return f.showUnneeded(c.OutOrStdout(), removed, "removed")
+			return f.printUnneeded(c.OutOrStdout(), removed, "removed")
 		},
 	}
 	platformFlag(c, &platform)
@@ -65,10 +65,15 @@ that command to finish.`,
 	return c
 }
 
-func (f *bundleFlags) showUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {
+func (f *bundleFlags) printUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 	if f.output == "json" {
 		return writeJSON(w, u)
 	}
+	return showUnneeded(w, u, what)
+}
+
+// showUnneeded prints the unused data in a store. The what argument ends the summary, as in "would be removed".
+func showUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 	if u.Empty() {
 		_, err := fmt.Fprintln(w, "Nothing to remove.")
 		return err

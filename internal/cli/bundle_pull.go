@@ -41,12 +41,7 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
 			o.Agent = deps.agent
 			line, start := newStatusLine(c.ErrOrStderr()), time.Now()
-			o.Status = func(s pull.Status) {
-				line.set(func() string { return "downloaded " + size(s.Received()) })
-				if s.Finished != "" {
-					line.print(fmt.Sprintf("[%2d/%d] %s", s.Done, s.Total, s.Finished))
-				}
-			}
+			o.Status = pullProgress(line)
 			result, err := pull.Pull(c.Context(), store, o)
 			line.end()
 			if err != nil {
@@ -75,10 +70,12 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 	return c
 }
 
+// showPulled prints how the parts of a pulled bundle were verified, followed by a summary.
 func showPulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 	showVerified(w, r.Bundle)
 	if r.Replaced != "" {
-		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\nthis restarts in a running cluster.\n", r.Replaced)
+		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
+			"this restarts in a running cluster.\n", r.Replaced)
 	}
 	_, err := fmt.Fprintf(w, "\nKubernetes %s: %d parts, %s, %s downloaded, in %s\n", r.Bundle.Name(),
 		len(r.Bundle.Parts), size(r.Bundle.Size), size(r.Downloaded), round(elapsed))
@@ -98,5 +95,15 @@ func showVerified(w io.Writer, b *bundle.Bundle) {
 	}
 	for _, verified := range slices.Sorted(maps.Keys(parts)) {
 		fmt.Fprintf(w, "%s:\n%s", verified, parts[verified])
+	}
+}
+
+// pullProgress returns a callback that shows download progress on the status line.
+func pullProgress(line *statusLine) func(pull.Status) {
+	return func(s pull.Status) {
+		line.set(func() string { return "downloaded " + size(s.Received()) })
+		if s.Finished != "" {
+			line.print(fmt.Sprintf("[%2d/%d] %s", s.Done, s.Total, s.Finished))
+		}
 	}
 }

@@ -60,6 +60,7 @@ func findBundle(ctx context.Context, store *bundle.Store, args []string, platfor
 	return nil, bundle.NotFoundError{Kubernetes: "of any version", Platform: platform, Dir: store.Dir()}
 }
 
+// showBundle prints the parts of a bundle and, optionally, its individual packages.
 func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), size(b.Size), b.Toolchain, b.Digest)
 	var images, binaries, repositories [][]string

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -37,11 +39,7 @@ bundle import".`,
 					return err
 				}
 			} else {
-				for _, fault := range v.Faults {
-					fmt.Fprintln(c.OutOrStdout(), fault)
-				}
-				fmt.Fprintf(c.OutOrStdout(), "%s, %d blobs, %s: %d missing or damaged\n",
-					words.Count(len(v.Bundles), "bundle"), v.Blobs, size(v.Bytes), len(v.Faults))
+				showVerification(c.OutOrStdout(), v)
 			}
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
@@ -51,4 +49,13 @@ bundle import".`,
 			return nil
 		},
 	}
+}
+
+// showVerification prints the faults in a store, followed by a summary.
+func showVerification(w io.Writer, v *bundle.Verification) {
+	for _, fault := range v.Faults {
+		fmt.Fprintln(w, fault)
+	}
+	fmt.Fprintf(w, "%s, %d blobs, %s: %d missing or damaged\n",
+		words.Count(len(v.Bundles), "bundle"), v.Blobs, size(v.Bytes), len(v.Faults))
 }

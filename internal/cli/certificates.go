@@ -54,8 +54,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			}
 			w.Close()
 			return f.printResult(c, list, list.Healthy, func(out io.Writer) error {
-				_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
-				return err
+				return showCertificates(out, list)
 			})
 		},
 	}
@@ -65,6 +64,12 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 	c.AddCommand(newCertificatesRotate(deps), newCertificatesDistrust(deps),
 		newCertificatesForget(deps))
 	return c
+}
+
+// showCertificates prints the keys of a cluster, its certificates and their problems.
+func showCertificates(out io.Writer, list status.CertificateList) error {
+	_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
+	return err
 }
 
 func keyTable(list status.CertificateList) string {
@@ -203,5 +208,5 @@ func certificateProblems(list status.CertificateList) string {
 
 // paragraph wraps text at 80 columns and indents the continuation lines.
 func paragraph(text string) string {
-	return strings.ReplaceAll(reflow(text, helpColumns-2), "\n", "\n  ") + "\n"
+	return strings.ReplaceAll(reflow(text, 78), "\n", "\n  ") + "\n"
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
-// TestShowChecks renders the JSON golden files of package converge as text.
+// TestShowChecks renders the JSON golden files of package doctor as text.
 func TestShowChecks(t *testing.T) {
 	for _, name := range []string{"well", "warnings", "failures", "no-bundle"} {
 		t.Run(name, func(t *testing.T) {
 			var s doctor.Checks
-			readConvergeGolden(t, "check-"+name+".json", &s)
+			readDoctorGolden(t, "check-"+name+".json", &s)
 			var b strings.Builder
 			if err := showChecks(&b, s); err != nil {
 				t.Fatal(err)
@@ -30,7 +30,7 @@ func TestShowDiagnosis(t *testing.T) {
 	for _, name := range []string{"well", "one-cause", "many", "not-known", "no-cluster"} {
 		t.Run(name, func(t *testing.T) {
 			var d doctor.Diagnosis
-			readConvergeGolden(t, "diagnosis-"+name+".json", &d)
+			readDoctorGolden(t, "diagnosis-"+name+".json", &d)
 			var b strings.Builder
 			if err := showDiagnosis(&b, d); err != nil {
 				t.Fatal(err)
@@ -74,9 +74,9 @@ func TestAlike(t *testing.T) {
 	}
 }
 
-func readConvergeGolden(t *testing.T, name string, into any) {
+func readDoctorGolden(t *testing.T, name string, into any) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("..", "converge", "testdata", name))
+	b, err := os.ReadFile(filepath.Join("../inspect/doctor/testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -243,8 +243,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.close = append(w.close, func() { _ = binary.Close() })
-	asking := &prompter{c: c, view: w.view}
-	dialer, err := asking.dialer(in.dir, f.acceptNewHostKeys,
+	asking := newPrompter(consoleOf(c), w.view)
+	dialer, err := asking.dialer(c.Context(), in.dir, f.acceptNewHostKeys,
 		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
 	if err != nil {
 		return nil, err
@@ -277,14 +277,21 @@ func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, s
 	if f.output == "json" {
 		err = writeJSON(c.OutOrStdout(), result)
 	} else {
-		var text bytes.Buffer
-		if err = show(&text); err == nil {
-			_, err = io.WriteString(c.OutOrStdout(), ui.Printable(text.String()))
-		}
+		err = writePrintable(c.OutOrStdout(), show)
 	}
 	if err == nil && !healthy {
 		err = cmdline.ExitError{Code: exitFailed}
 	}
+	return err
+}
+
+// writePrintable prints the text that a callback writes, without the control characters that a host may have sent.
+func writePrintable(out io.Writer, show func(io.Writer) error) error {
+	var text bytes.Buffer
+	if err := show(&text); err != nil {
+		return err
+	}
+	_, err := io.WriteString(out, ui.Printable(text.String()))
 	return err
 }
 
@@ -429,24 +436,27 @@ func runsDir() (string, error) {
 
 // prompter prompts the user, one question at a time.
 type prompter struct {
-	c    *cobra.Command
-	view ui.View
+	console console
+	view    ui.View
 
 	mu       sync.Mutex
 	password []byte // the sudo password, cached after the first prompt
 }
 
+// newPrompter returns a prompter that pauses the view while it waits for an answer.
+func newPrompter(c console, view ui.View) *prompter { return &prompter{console: c, view: view} }
+
 // dialer returns an SSH dialer for the cluster file in dir. On a terminal, the dialer prompts for unknown host keys and
-// for passphrases.
-func (a *prompter) dialer(dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
-	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(accept), Notice: notice}
-	if _, ok := terminalInput(a.c); ok {
+// for passphrases. Canceling ctx ends a prompt for a host key; the timeout of a connection does not.
+func (a *prompter) dialer(ctx context.Context, dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
+	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(ctx, accept), Notice: notice}
+	if a.console.Interactive() {
 		config.Passphrase = a.passphrase
 	}
 	return ssh.NewDialer(config)
 }
 
-func (a *prompter) firstContact(accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
+func (a *prompter) firstContact(ctx context.Context, accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
 	if accept {
 		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
 			a.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
@@ -454,7 +464,7 @@ func (a *prompter) firstContact(accept bool) func(context.Context, ssh.FirstCont
 			return true, nil
 		}
 	}
-	if _, ok := terminalInput(a.c); !ok {
+	if !a.console.Interactive() {
 		return nil
 	}
 	return func(_ context.Context, f ssh.FirstContact) (bool, error) {
@@ -465,8 +475,8 @@ func (a *prompter) firstContact(accept bool) func(context.Context, ssh.FirstCont
 		question := fmt.Sprintf(
 			"The host key of %s (%s) is unknown. Its %s key fingerprint is\n  %s\nTrust this key?", f.Host,
 			f.Address, f.KeyType, f.Fingerprint)
-		err := ask(a.c, question, errors.New("no"))
-		if a.c.Context().Err() != nil {
+		err := a.console.Confirm(ctx, question, errors.New("no"))
+		if ctx.Err() != nil {
 			return false, err
 		}
 		return err == nil, nil
@@ -479,7 +489,7 @@ func (a *prompter) passphrase(ctx context.Context, file string) ([]byte, error) 
 
 // secret reads a line without echoing it. It returns nil in a non-interactive run.
 func (a *prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
-	in, ok := terminalInput(a.c)
+	in, ok := a.console.terminal()
 	if !ok {
 		return nil, nil
 	}
@@ -496,7 +506,7 @@ func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprint(a.c.ErrOrStderr(), prompt)
+	fmt.Fprint(a.console.Err, prompt)
 	type answer struct {
 		line []byte
 		err  error
@@ -508,10 +518,10 @@ func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 	}()
 	select {
 	case r := <-answers:
-		fmt.Fprintln(a.c.ErrOrStderr())
+		fmt.Fprintln(a.console.Err)
 		return r.line, r.err
 	case <-ctx.Done():
-		fmt.Fprintln(a.c.ErrOrStderr())
+		fmt.Fprintln(a.console.Err)
 		return nil, errors.Join(ctx.Err(), term.Restore(fd, before))
 	}
 }
@@ -525,7 +535,7 @@ func (a *prompter) sudo(command string) func(ctx context.Context, host string) (
 		}
 	}
 	return func(ctx context.Context, _ string) ([]byte, error) {
-		in, ok := terminalInput(a.c)
+		in, ok := a.console.terminal()
 		if !ok {
 			return nil, nil
 		}

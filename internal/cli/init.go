@@ -25,7 +25,8 @@ func newInit(deps dependencies) *cobra.Command {
 	var hosts []string
 	var out string
 	var fromMachines, look bool
-	local, at := &machinesFlags{cacheDir: machines.DefaultCacheDir}, &clusterFlags{deps: deps}
+	var set string
+	at := &clusterFlags{deps: deps}
 	c := &cobra.Command{
 		Use:   "init [FILE] [HOST...]",
 		Short: "Create a cluster file",
@@ -65,7 +66,7 @@ configuration:
 				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")
 			}
 			if fromMachines {
-				if err := addLocalMachines(c, local, &in); err != nil {
+				if err := addLocalMachines(c, set, &in); err != nil {
 					return err
 				}
 			}
@@ -113,7 +114,7 @@ configuration:
 		"number of control plane nodes, taken from the first hosts (default 3, or 1 with fewer than 3 hosts)")
 	f.BoolVar(&in.Full, "full", false, "add all other fields as comments, with their defaults")
 	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines as hosts")
-	f.StringVar(&local.set, "set", defaultSet(), "machine set to use with --from-machines")
+	f.StringVar(&set, "set", defaultSet(), "machine set to use with --from-machines")
 	f.BoolVar(&look, "look", false, "inspect the hosts over SSH, and record the findings in the file")
 	at.addHosts(c)
 	return c
@@ -173,8 +174,8 @@ func fileExistsError(file string) error {
 
 // addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
 // unless the user gave a key.
-func addLocalMachines(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
-	set, err := f.open(c)
+func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
+	set, err := openSet(c, name, machines.DefaultCacheDir)
 	if err != nil {
 		return err
 	}

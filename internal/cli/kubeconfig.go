@@ -232,17 +232,10 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	}
 	path := k.out
 	if k.merge {
-		path = clientcmd.NewDefaultPathOptions().GetDefaultFilename()
-		// If the path is a symlink, replace its target and keep the link.
-		if real, err := filepath.EvalSymlinks(path); err == nil {
-			path = real
-		}
-		existing, err := readKubeconfig(path)
-		if err != nil {
+		path = userKubeconfig()
+		var err error
+		if file, err = mergeWithFile(path, file, former); err != nil {
 			return err
-		}
-		if file, err = mergeKubeconfig(existing, file, former); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return err
@@ -262,6 +255,30 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "Wrote %s, context %s, valid for %s. Try: kubectl%s get nodes\n", path,
 		file.CurrentContext, ui.Seconds(k.ttl), use)
 	return err
+}
+
+// userKubeconfig returns the path of the kubeconfig that kubectl uses. It resolves symlinks, so that replacing the file
+// keeps the link.
+func userKubeconfig() string {
+	path := clientcmd.NewDefaultPathOptions().GetDefaultFilename()
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return path
+}
+
+// mergeWithFile returns the kubeconfig at path with the entries of another kubeconfig added. It does not write the
+// file. The former argument lists the digests of all CAs that the added cluster has ever had.
+func mergeWithFile(path string, add *api.Config, former []string) (*api.Config, error) {
+	existing, err := readKubeconfig(path)
+	if err != nil {
+		return nil, err
+	}
+	merged, err := mergeKubeconfig(existing, add, former)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return merged, nil
 }
 
 // readKubeconfig reads a kubeconfig. It returns an empty one if the file does not exist.
@@ -284,10 +301,10 @@ func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, e
 		// Do not overwrite a different cluster that has the same name.
 		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,
 			c.CertificateAuthorityData, former) {
-			return nil,
-				fmt.Errorf(
-					"a different cluster named %s already exists, at %s. If it is obsolete, remove it with "+
-						"\"kubectl config delete-cluster %s\"; otherwise write a separate file with -o", name, was.Server, name)
+			return nil, fmt.Errorf(
+				"a different cluster named %s already exists, at %s. If it is obsolete, remove it with "+
+					"\"kubectl config delete-cluster %s\"; otherwise write a separate file with -o",
+				name, was.Server, name)
 		}
 		merged.Clusters[name] = c
 	}

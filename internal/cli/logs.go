@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -62,7 +62,7 @@ If several containers have the same name, the newest one is shown.`,
 				return err
 			}
 			defer w.Close()
-			return showLog(c.Context(), c, f.output, w, of, follow)
+			return streamLog(c.Context(), c, f.output, w, of, follow)
 		},
 	}
 	f.addOutput(c, "o")
@@ -75,9 +75,9 @@ If several containers have the same name, the newest one is shown.`,
 	return c
 }
 
-// showLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one object
+// streamLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one object
 // on its own line. With --follow, it keeps retrying while the component or its host restarts.
-func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of logs.Request,
+func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of logs.Request,
 	follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines
 	lines := json.NewEncoder(c.OutOrStdout())
@@ -96,7 +96,10 @@ func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSes
 				err = lines.Encode(found)
 			}
 		default:
-			err = printLog(c, found, source)
+			if found.Source != source {
+				fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", found.Source)
+			}
+			err = printLog(c.OutOrStdout(), found.Lines)
 		}
 		if err != nil && found.Source != "" {
 			return err
@@ -115,16 +118,14 @@ func showLog(ctx context.Context, c *cobra.Command, output string, w *clusterSes
 	}
 }
 
-func printLog(c *cobra.Command, found container.LogFound, before string) error {
-	if found.Source != before {
-		fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", found.Source)
-	}
+// printLog prints the lines of a log.
+func printLog(w io.Writer, lines []string) error {
 	text := func(s string) string { return s }
-	if file, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		text = ui.Printable // log content must not send escape sequences to the terminal
 	}
-	out := bufio.NewWriter(c.OutOrStdout())
-	for _, l := range found.Lines {
+	out := bufio.NewWriter(w)
+	for _, l := range lines {
 		fmt.Fprintln(out, text(l))
 	}
 	return out.Flush()

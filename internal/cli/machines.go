@@ -23,6 +23,7 @@ type machinesFlags struct {
 	set, cacheDir, output string
 }
 
+// newMachines returns the machines command with its subcommands.
 func newMachines() *cobra.Command {
 	f := &machinesFlags{}
 	c := &cobra.Command{
@@ -94,16 +95,14 @@ func (f *machinesFlags) setFlag() string {
 	return " --set " + f.set
 }
 
-// open opens the machine set selected by the flags. Progress messages go to standard error, prefixed with the elapsed
-// time.
+// open opens the machine set selected by the flags.
 func (f *machinesFlags) open(c *cobra.Command) (*machines.Set, error) {
-	set, err := machines.Open(machines.Config{
-		Name: f.set, CacheDir: f.cacheDir, Progress: progress(c.ErrOrStderr()),
-	})
-	if err != nil {
-		return nil, err
-	}
-	return set, nil
+	return openSet(c, f.set, f.cacheDir)
+}
+
+// openSet opens a machine set for a command. Progress messages go to standard error, prefixed with the elapsed time.
+func openSet(c *cobra.Command, name, cacheDir string) (*machines.Set, error) {
+	return machines.Open(machines.Config{Name: name, CacheDir: cacheDir, Progress: progress(c.ErrOrStderr())})
 }
 
 func progress(w io.Writer) func(machine, message string) {
@@ -160,6 +159,7 @@ func (f *machinesFlags) show(c *cobra.Command, set *machines.Set) error {
 	return machinesTable(c.OutOrStdout(), list)
 }
 
+// writeJSON prints a value as indented JSON.
 func writeJSON(w io.Writer, value any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")

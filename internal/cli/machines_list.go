@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/machines"
@@ -41,7 +42,10 @@ func machinesTable(w io.Writer, list []machines.Status) error {
 	return t.Flush()
 }
 
-func size(bytes int64) string { v := bytesValue(bytes); return v.String() }
+// size formats a number of bytes in powers of 1,024, such as "512M" or "4G".
+func size(bytes int64) string {
+	return units.CustomSize("%.4g%s", float64(bytes), 1024, []string{"", "K", "M", "G", "T"})
+}
 
 func orAll(limit string) string {
 	if limit == "0" {

@@ -55,9 +55,7 @@ On first use, it builds a root file system from this computer's Debian package s
 // bytesValue is a flag for a number of bytes, written as 4G or 512MiB (powers of 1,024).
 type bytesValue int64
 
-func (v *bytesValue) String() string {
-	return units.CustomSize("%.4g%s", float64(*v), 1024, []string{"", "K", "M", "G", "T"})
-}
+func (v *bytesValue) String() string { return size(int64(*v)) }
 
 func (v *bytesValue) Set(s string) error {
 	n, err := units.RAMInBytes(s)

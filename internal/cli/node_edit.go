@@ -101,7 +101,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	case e.plans && !e.apply:
 		return e.showWithPlan(c, in, done)
 	case e.f.output == "text":
-		err = showEdited(c.OutOrStdout(), done, !e.apply)
+		err = showEdited(c.OutOrStdout(), done, !e.apply, fileArgument(in.name))
 	case !e.apply:
 		err = writeJSON(c.OutOrStdout(), done)
 	}
@@ -121,14 +121,14 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done editResult) err
 		}
 		return errors.Join(writeJSON(out, done), err)
 	}
-	if err := showEdited(out, done, false); err != nil {
+	if err := showEdited(out, done, false, ""); err != nil {
 		return err
 	}
 	p, err := e.plan(c, in)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(showPlan(c, p, e.full), checkComplete(p)); err != nil || p.Empty() {
+	if err := errors.Join(showPlan(c.OutOrStdout(), p, e.full), checkComplete(p)); err != nil || p.Empty() {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", fileArgument(in.name))
@@ -147,18 +147,16 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	return w.Plan(c.Context(), w.apply)
 }
 
-// showEdited prints the diff of the cluster file and, optionally, the commands to run next.
-func showEdited(out io.Writer, e editResult, next bool) error {
+// showEdited prints the diff of the cluster file and, optionally, the commands to run next. It appends
+// file to those commands.
+func showEdited(out io.Writer, e editResult, next bool, file string) error {
 	text := e.Diff
 	if !e.Changed {
 		text = e.File + " is already up to date.\n"
 	}
 	if next {
-		file := ""
-		if e.File != clusterFile {
-			file = " " + e.File
-		}
-		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n", file, file)
+		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n",
+			file, file)
 	}
 	_, err := io.WriteString(out, ui.Printable(text))
 	return err

@@ -36,6 +36,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 	return c
 }
 
+// nodesTable prints a table of nodes.
 func nodesTable(out io.Writer, nodes []kubeapi.NodeFound) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "NAME\tROLES\tREADY\tCORDONED\tVERSION\tADDRESS")

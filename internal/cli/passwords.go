@@ -16,7 +16,7 @@ import (
 func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
 	cmd.Env = append(os.Environ(), env...)
-	cmd.Stderr = a.c.ErrOrStderr()
+	cmd.Stderr = a.console.Err
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s failed: %w", flag, err)
@@ -27,7 +27,7 @@ func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env .
 // passwords returns a function that supplies SSH login passwords from the given shell command or, if there is no
 // command, from a prompt.
 func (a *prompter) passwords(command string) ssh.Passwords {
-	if _, ok := terminalInput(a.c); ok && command == "" {
+	if a.console.Interactive() && command == "" {
 		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
 	}
 	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -70,7 +71,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if f.output == "json" {
 				err = writeJSON(c.OutOrStdout(), planJSON(p))
 			} else {
-				err = showPlan(c, p, full)
+				err = showPlan(c.OutOrStdout(), p, full)
 			}
 			if err != nil {
 				return err
@@ -147,20 +148,21 @@ func planJSON(p *plan.Plan) any {
 	}{p, problems, p.Counts(), p.Digest()}
 }
 
-func showPlan(c *cobra.Command, p *plan.Plan, full bool) error {
+// showPlan prints a plan as text. If full is true, it includes complete file diffs and all notes.
+func showPlan(out io.Writer, p *plan.Plan, full bool) error {
 	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
 	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
 		o.Lines, o.Notes = 0, true
 	}
-	if file, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		o.Color = os.Getenv("NO_COLOR") == ""
 		// A serial console reports no size.
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
 			o.Columns, o.Rows = width, height
 		}
 	}
-	return p.Text(c.OutOrStdout(), o)
+	return p.Text(out, o)
 }
 
 // savePlan writes a plan for apply. Only the owner can read it, because it contains the cluster file, which may be

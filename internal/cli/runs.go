@@ -42,33 +42,19 @@ can safely delete these files.`,
 			if err != nil {
 				return err
 			}
-			type listed struct {
-				ID string `json:"id"`
-				run.Report
-			}
-			all := []listed{}
+			all := []listedRun{}
 			for _, id := range ids {
 				events, err := run.ReadRun(dir, id)
 				if err != nil {
 					fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %v\n", id, err)
 					continue
 				}
-				all = append(all, listed{id, run.MakeReport(events)})
+				all = append(all, listedRun{ID: id, Report: run.MakeReport(events)})
 			}
 			if output == "json" {
 				return writeJSON(c.OutOrStdout(), all)
 			}
-			if len(all) == 0 {
-				_, err := fmt.Fprintln(c.OutOrStdout(), "no runs yet")
-				return err
-			}
-			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 3, ' ', 0)
-			fmt.Fprintln(w, "RUN\tWHAT\tOUTCOME\tHOSTS\tSTEPS\tFAILED\tTIME")
-			for _, r := range all {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%s\n", r.ID, r.What, r.Outcome, r.Hosts, r.Done, r.Failed,
-					ui.Seconds(r.Elapsed))
-			}
-			return w.Flush()
+			return showRuns(c.OutOrStdout(), all)
 		},
 	}
 	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "output format: text or json")
@@ -118,7 +104,7 @@ their output, so the file is readable only by you.`,
 			if *output == "json" {
 				return writeJSON(c.OutOrStdout(), r)
 			}
-			return showRun(c, args[0], r)
+			return showRun(c.OutOrStdout(), args[0], r)
 		},
 	}
 	c.Flags().StringVar(&html, "html", "", "write an HTML timeline to this file, or - for standard output")
@@ -145,8 +131,9 @@ func drawRun(out io.Writer, path, id string, events []event.Event) error {
 // shownResources is the number of resources shown for each step on the critical path.
 const shownResources = 3
 
-func showRun(c *cobra.Command, id string, r run.Report) error {
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
+// showRun prints the outcome of a run, its failures, its critical path and its slowest resources.
+func showRun(out io.Writer, id string, r run.Report) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
 	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"), words.Count(r.Done, "step"),
 		r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
@@ -171,6 +158,27 @@ func showRun(c *cobra.Command, id string, r run.Report) error {
 		for _, s := range r.Slowest {
 			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step), s.Resource)
 		}
+	}
+	return w.Flush()
+}
+
+// listedRun is an entry in the list of past runs.
+type listedRun struct {
+	ID string `json:"id"`
+	run.Report
+}
+
+// showRuns prints a table of past runs.
+func showRuns(out io.Writer, all []listedRun) error {
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(out, "no runs yet")
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(w, "RUN\tWHAT\tOUTCOME\tHOSTS\tSTEPS\tFAILED\tTIME")
+	for _, r := range all {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%s\n", r.ID, r.What, r.Outcome, r.Hosts, r.Done, r.Failed,
+			ui.Seconds(r.Elapsed))
 	}
 	return w.Flush()
 }

@@ -73,7 +73,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 			if err != nil {
 				return draftError(in, err)
 			}
-			return showSize(c.OutOrStdout(), s, f.pods, left, file)
+			return showSize(c.OutOrStdout(), s, f.pods, left, clusterFile, file)
 		},
 	}
 	p := c.Flags()
@@ -210,8 +210,8 @@ func exampleHosts(name string, n int, first netip.Addr) draft.Host {
 }
 
 // showSize prints the recommendations as YAML comments, followed by the cluster file, so that the whole output can be
-// saved as one file.
-func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file string) error {
+// saved as one file, for which it suggests a name.
+func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, name, file string) error {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "# "+format+"\n", args...) }
 	line("Minimum sizes for %s, with at most %s each:", words.Count(s.Nodes, "node"), words.Count(pods, "Pod"))
@@ -228,12 +228,12 @@ func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file
 	line("  Pod CIDR         %s, enough for twice as many nodes", s.PodRange)
 	if len(left) > 0 {
 		line("  allocatable      %s CPUs, %s of memory, %s of disk on each worker", left["cpu"], left["memory"],
-			left[diskResource])
+			left["ephemeral-storage"])
 	}
 	for _, l := range strings.Split("The values are from "+sizing.Sources+".", "\n") {
 		line("%s", l)
 	}
-	line("Save this output as %s, and replace the example names and", clusterFile)
+	line("Save this output as %s, and replace the example names and", name)
 	line("addresses with those of your hosts.")
 	_, err := io.WriteString(w, b.String()+"\n"+file)
 	return err

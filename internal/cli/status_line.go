@@ -28,6 +28,7 @@ type statusLine struct {
 	stopped sync.WaitGroup
 }
 
+// newStatusLine starts a status line on w.
 func newStatusLine(w io.Writer) *statusLine {
 	s := &statusLine{w: w, stop: make(chan struct{})}
 	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {

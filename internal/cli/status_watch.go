@@ -26,7 +26,7 @@ const defaultInterval = 5 * time.Second
 
 // watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
 func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.Duration) error {
-	begin, show := func() {}, printStatuses(c, output)
+	begin, show := func() {}, printStatuses(c.OutOrStdout(), output)
 	out, isFile := c.OutOrStdout().(*os.File)
 	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
 		begin, show = drawStatuses(live, every)
@@ -42,8 +42,7 @@ func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.
 
 // printStatuses returns a function that prints each status as a line of JSON, or as text under a timestamp. Text
 // updates are separated by blank lines.
-func printStatuses(c *cobra.Command, output string) func(status.Status) error {
-	out := c.OutOrStdout()
+func printStatuses(out io.Writer, output string) func(status.Status) error {
 	if output == "json" {
 		e := json.NewEncoder(out)
 		return func(s status.Status) error { return e.Encode(s) }

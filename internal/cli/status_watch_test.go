@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
@@ -125,14 +123,12 @@ func TestWatchRowsFit(t *testing.T) {
 // TestPrintedWatch checks that --watch without a terminal prints one status after another.
 func TestPrintedWatch(t *testing.T) {
 	var out bytes.Buffer
-	c := &cobra.Command{}
-	c.SetOut(&out)
 	s := readStatus(t, "well")
 	var one bytes.Buffer
 	if err := showStatus(&one, s); err != nil {
 		t.Fatal(err)
 	}
-	show := printStatuses(c, "text")
+	show := printStatuses(&out, "text")
 	for range 2 {
 		if err := show(s); err != nil {
 			t.Fatal(err)
@@ -143,7 +139,7 @@ func TestPrintedWatch(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
 	out.Reset()
-	show = printStatuses(c, "json")
+	show = printStatuses(&out, "json")
 	for range 2 {
 		if err := show(s); err != nil {
 			t.Fatal(err)

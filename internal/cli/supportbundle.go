@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"path/filepath"
 	"strings"
@@ -16,12 +17,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
-	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -51,9 +53,10 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 			defer w.Close()
-			a := newArchive(fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405")))
+			dir := fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405"))
+			a := newArchive(dir, w.cluster.Passwords())
 			if out == "" {
-				out = a.dir + ".tar.gz"
+				out = dir + ".tar.gz"
 			}
 			if err := gather(c.Context(), a, w, in); err != nil {
 				return err
@@ -88,53 +91,35 @@ runs the same disk and network tests as "kubewright check".`,
 // runsKept is the number of recent runs to include in a support bundle.
 const runsKept = 5
 
-// gather adds all available diagnostics to the archive. For hosts and logs that cannot be read, it adds the error
-// instead.
+// gather adds all available diagnostics to the archive.
 func gather(ctx context.Context, a *archive, w *clusterSession, in input) error {
-	a.passwords = w.cluster.Passwords()
 	a.addConfiguration("cluster.yaml", in.content)
 	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noBundle)
 	if err != nil {
 		return err
 	}
 	a.addJSON("diagnosis.json", d)
-	a.addText("doctor.txt", func(b *bytes.Buffer) error { return showDiagnosis(b, d) })
-	a.addText("status.txt", func(b *bytes.Buffer) error { return showStatus(b, d.Status) })
-	a.addText("check.txt", func(b *bytes.Buffer) error { return showChecks(b, d.Checks) })
-	if d.Plan != nil {
-		a.addText("plan.txt", func(b *bytes.Buffer) error { return d.Plan.Text(b, plan.TextOptions{Notes: true}) })
+	addText := func(name string, show func(io.Writer) error) {
+		a.addText(name, func(out io.Writer) error { return writePrintable(out, show) })
 	}
-	hosts, missing := w.Facts()
+	addText("doctor.txt", func(out io.Writer) error { return showDiagnosis(out, d) })
+	addText("status.txt", func(out io.Writer) error { return showStatus(out, d.Status) })
+	addText("check.txt", func(out io.Writer) error { return showChecks(out, d.Checks) })
+	if d.Plan != nil {
+		addText("plan.txt", func(out io.Writer) error { return d.Plan.Text(out, plan.TextOptions{Notes: true}) })
+	}
+	hosts, _ := w.Facts()
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		words.Count(len(hosts), "host"))})
-	logs := make([][]archiveFile, len(w.cluster.Hosts))
-	var gathering errgroup.Group
-	gathering.SetLimit(logConcurrency)
-	for i, h := range w.cluster.Hosts {
-		if _, answered := hosts[h.Name]; answered {
-			gathering.Go(func() error {
-				logs[i] = collectLogs(ctx, w, h.Name)
-				return nil
-			})
-		}
-	}
-	_ = gathering.Wait() // errors are recorded in the archive
-	for i, h := range w.cluster.Hosts {
-		dir := path.Join("hosts", h.Name)
-		facts, answered := hosts[h.Name]
-		if !answered {
-			a.add(dir+"/missing.txt", []byte(missing[h.Name]))
-			continue
-		}
-		a.addJSON(dir+"/facts.json", facts)
-		for _, l := range logs[i] {
-			a.add(path.Join(dir, "logs", l.name), l.content)
-		}
-	}
+	a.addHosts(ctx, w.Session, w.cluster.Hosts)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return addRuns(a, w.cluster.Name)
+	dir, err := runsDir()
+	if err != nil {
+		return err
+	}
+	return a.addRuns(dir, w.cluster.Name)
 }
 
 const (
@@ -150,17 +135,46 @@ type archiveFile struct {
 	content []byte
 }
 
+// addHosts adds the facts and logs of each host. For hosts and logs that cannot be read, it adds the error instead.
+func (a *archive) addHosts(ctx context.Context, s *engine.Session, all []v1alpha1.Host) {
+	hosts, missing := s.Facts()
+	logs := make([][]archiveFile, len(all))
+	var gathering errgroup.Group
+	gathering.SetLimit(logConcurrency)
+	for i, h := range all {
+		if _, answered := hosts[h.Name]; answered {
+			gathering.Go(func() error {
+				logs[i] = collectLogs(ctx, s, h.Name)
+				return nil
+			})
+		}
+	}
+	_ = gathering.Wait() // errors are recorded in the archive
+	for i, h := range all {
+		dir := path.Join("hosts", h.Name)
+		facts, answered := hosts[h.Name]
+		if !answered {
+			a.add(dir+"/missing.txt", []byte(missing[h.Name]))
+			continue
+		}
+		a.addJSON(dir+"/facts.json", facts)
+		for _, l := range logs[i] {
+			a.add(path.Join(dir, "logs", l.name), l.content)
+		}
+	}
+}
+
 // collectLogs returns the logs of a host's components. If they cannot be read, it returns a file that contains the
 // error.
-func collectLogs(ctx context.Context, w *clusterSession, host string) []archiveFile {
+func collectLogs(ctx context.Context, s *engine.Session, host string) []archiveFile {
 	limited, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	logs, err := logs.ReadAll(limited, w.Session, host)
+	all, err := logs.ReadAll(limited, s, host)
 	if err != nil {
 		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
 	}
 	var list []archiveFile
-	for _, l := range logs {
+	for _, l := range all {
 		text := "-- " + l.Source + "\n" + strings.Join(l.Lines, "\n") + "\n"
 		if l.Problem != "" {
 			text += "-- cannot read this log: " + l.Problem + "\n"
@@ -170,12 +184,8 @@ func collectLogs(ctx context.Context, w *clusterSession, host string) []archiveF
 	return list
 }
 
-// addRuns adds this workstation's most recent runs on the cluster to the archive.
-func addRuns(a *archive, cluster string) error {
-	dir, err := runsDir()
-	if err != nil {
-		return err
-	}
+// addRuns adds the most recent runs on a cluster from the run records in dir.
+func (a *archive) addRuns(dir, cluster string) error {
 	ids, err := run.Runs(dir)
 	if err != nil {
 		return err
@@ -205,8 +215,8 @@ func addRuns(a *archive, cluster string) error {
 // archive builds a support bundle in memory. It redacts all content that is added.
 type archive struct {
 	dir     string // top-level directory in the archive
-	files   int
-	removed int // number of redactions
+	files   int    // number of files
+	removed int    // number of redactions
 	// passwords lists the known passwords, which are redacted wherever they occur in the archive.
 	passwords []string
 
@@ -217,13 +227,15 @@ type archive struct {
 	err     error // err joins all errors that occurred while building the archive.
 }
 
-func newArchive(dir string) *archive {
-	a := &archive{dir: dir, made: time.Now()}
+// newArchive returns an empty archive whose files are in dir. The passwords are redacted wherever they occur.
+func newArchive(dir string, passwords []string) *archive {
+	a := &archive{dir: dir, passwords: passwords, made: time.Now()}
 	a.zip = gzip.NewWriter(&a.content)
 	a.tar = tar.NewWriter(a.zip)
 	return a
 }
 
+// add redacts a file and adds it.
 func (a *archive) add(name string, content []byte) {
 	content, n := redact(content, a.passwords...)
 	a.removed += n
@@ -236,24 +248,28 @@ func (a *archive) add(name string, content []byte) {
 	a.err = errors.Join(a.err, err)
 }
 
+// addConfiguration adds a cluster file, with the values masked that may be secret.
 func (a *archive) addConfiguration(name string, content []byte) {
 	content, n := maskConfiguration(content)
 	a.removed += n
 	a.add(name, content)
 }
 
+// addJSON adds a value as indented JSON.
 func (a *archive) addJSON(name string, v any) {
 	b, err := json.MarshalIndent(v, "", "  ")
 	a.err = errors.Join(a.err, err)
 	a.add(name, append(b, '\n'))
 }
 
-func (a *archive) addText(name string, write func(*bytes.Buffer) error) {
+// addText adds the text that a callback writes.
+func (a *archive) addText(name string, write func(io.Writer) error) {
 	var b bytes.Buffer
 	a.err = errors.Join(a.err, write(&b))
-	a.add(name, []byte(ui.Printable(b.String())))
+	a.add(name, b.Bytes())
 }
 
+// finish returns the compressed archive, or the errors that occurred while building it.
 func (a *archive) finish() ([]byte, error) {
 	if err := errors.Join(a.err, a.tar.Close(), a.zip.Close()); err != nil {
 		return nil, err

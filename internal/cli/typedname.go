@@ -25,7 +25,7 @@ func (n nameConfirmation) check(c *cobra.Command, output string) error {
 	if n.yes {
 		return nil
 	}
-	if _, ok := terminalInput(c); !ok || output == "json" {
+	if !consoleOf(c).Interactive() || output == "json" {
 		return cmdline.Usagef("%w: pass --yes and --cluster NAME", errNonInteractive)
 	}
 	return nil
@@ -44,7 +44,7 @@ func (n nameConfirmation) ask(c *cobra.Command, cluster string) error {
 	if n.yes {
 		return nil
 	}
-	return askFor(c, fmt.Sprintf("To confirm, type the cluster name (%s): ", cluster),
+	return consoleOf(c).Ask(c.Context(), fmt.Sprintf("To confirm, type the cluster name (%s): ", cluster),
 		engine.ErrDeclined, func(a string) bool { return a == cluster })
 }
 

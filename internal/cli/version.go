@@ -80,6 +80,7 @@ func versionFromBuildInfo(info *debug.BuildInfo, ok bool) programVersion {
 	return v
 }
 
+// show prints the version as text.
 func (v programVersion) show(w io.Writer) error {
 	commit := v.Commit
 	if commit == "" {
