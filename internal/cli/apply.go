@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newApply(deps dependencies) *cobra.Command {
@@ -106,7 +107,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		}
 		w.view.Pause()
 		defer w.view.Resume()
-		if err := showPlan(c.OutOrStdout(), p, full); err != nil {
+		if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
 			return err
 		}
 		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)

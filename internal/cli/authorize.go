@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,15 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/prompt"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
-
-// authorization is the result of the authorize command for one host.
-type authorization struct {
-	Host string `json:"host"`
-	// Installed is the fingerprint of the installed SSH key, or empty if the host already accepted a key.
-	Installed string `json:"installed,omitempty"`
-	Error     string `json:"error,omitempty"`
-}
 
 // authorizeConcurrency is the number of hosts that are processed in parallel.
 const authorizeConcurrency = 32
@@ -64,7 +57,7 @@ Exits with 1 if any host still accepts no key.`,
 			if err != nil {
 				return err
 			}
-			failed := slices.ContainsFunc(list, func(a authorization) bool { return a.Error != "" })
+			failed := slices.ContainsFunc(list, func(a report.Authorization) bool { return a.Error != "" })
 			return f.printResult(c, map[string]any{"hosts": list}, !failed, func(w io.Writer) error {
 				for _, a := range list {
 					fmt.Fprintln(w, a)
@@ -79,38 +72,26 @@ Exits with 1 if any host still accepts no key.`,
 	return c
 }
 
-func (a authorization) String() string {
-	switch {
-	case strings.HasPrefix(a.Error, a.Host+" ("), strings.HasPrefix(a.Error, a.Host+": "):
-		return a.Error
-	case a.Error != "":
-		return a.Host + ": " + a.Error
-	case a.Installed != "":
-		return a.Host + ": installed key " + a.Installed + " and verified the login"
-	}
-	return a.Host + ": already accepts a key"
-}
-
 func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
-	command string) ([]authorization, error) {
+	command string) ([]report.Authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
-	asking := newPrompter(consoleOf(c), view)
-	dialer, err := asking.dialer(c.Context(), dir, accept, func(m string) {
+	asking := prompt.New(consoleOf(c), view)
+	dialer, err := asking.Dialer(c.Context(), dir, accept, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer dialer.Close()
-	passwords := asking.passwords(command)
-	list := make([]authorization, len(hosts))
+	passwords := asking.Passwords(command)
+	list := make([]report.Authorization, len(hosts))
 	var group errgroup.Group
 	group.SetLimit(authorizeConcurrency)
 	for i, h := range hosts {
 		group.Go(func() error {
 			key, err := dialer.Authorize(c.Context(), fleet.SSHTarget(h), passwords)
-			if list[i] = (authorization{Host: h.Name, Installed: key}); err != nil {
+			if list[i] = (report.Authorization{Host: h.Name, Installed: key}); err != nil {
 				list[i].Error = err.Error()
 			}
 			return c.Context().Err()

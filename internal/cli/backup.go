@@ -3,15 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBackup(deps dependencies) *cobra.Command {
@@ -79,7 +77,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 			}
 			return f.printResult(c, i, uncopied == "", func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", i.Name,
-					size(i.State), size(i.Size), ui.Seconds(time.Since(start)))
+					ui.Bytes(i.State), ui.Bytes(i.Size), ui.Seconds(time.Since(start)))
 				return err
 			})
 		})
@@ -106,48 +104,10 @@ func newBackupList(deps dependencies) *cobra.Command {
 				fmt.Fprintln(c.ErrOrStderr(), "Could not list:", ui.Printable(why))
 			}
 			return f.printResult(c, all, len(unreachable) == 0,
-				func(out io.Writer) error { return showBackups(out, all, time.Now()) })
+				func(out io.Writer) error { return report.Backups(out, all, time.Now()) })
 		})
 	}
 	return c
-}
-
-// showBackups prints a table of backups.
-func showBackups(out io.Writer, all []operation.KeptBackup, now time.Time) error {
-	if len(all) == 0 {
-		_, err := fmt.Fprintln(out, "There are no backups yet; \"kubewright backup now\" takes one.")
-		return err
-	}
-	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "BACKUP\tAGE\tSIZE\tTESTED\tSIGNATURE\tAT")
-	for _, k := range all {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", k.Name, ago(now.Sub(k.Time)), size(k.Size), tested(k.Test, now),
-			k.Verdict, k.Where())
-	}
-	return t.Flush()
-}
-
-// ago formats an age in its largest unit, such as "3h".
-func ago(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", max(0, int(d.Seconds())))
-	case d < time.Hour:
-		return fmt.Sprintf("%dm", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh", int(d.Hours()))
-	}
-	return fmt.Sprintf("%dd", int(d.Hours()/24))
-}
-
-func tested(t *backup.Test, now time.Time) string {
-	switch {
-	case t == nil:
-		return "no"
-	case t.Failed != "":
-		return "FAILED"
-	}
-	return ago(now.Sub(t.Time)) + " ago"
 }
 
 func newBackupShow(deps dependencies) *cobra.Command {
@@ -161,7 +121,7 @@ func newBackupShow(deps dependencies) *cobra.Command {
 				return err
 			}
 			w.Close()
-			return f.printResult(c, k, true, func(out io.Writer) error { return showBackup(out, k) })
+			return f.printResult(c, k, true, func(out io.Writer) error { return report.Backup(out, k) })
 		})
 	}
 	return c
@@ -172,35 +132,6 @@ func orNewest(args []string) string {
 		return operation.Newest
 	}
 	return args[0]
-}
-
-// showBackup prints the details of a backup.
-func showBackup(out io.Writer, k operation.KeptBackup) error {
-	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }
-	line("Backup", "%s", k.Name)
-	line("Taken", "%s on %s, cluster %s", k.Time.Local().Format(time.DateTime), k.Host, k.Cluster)
-	line("Versions", "Kubernetes %s, etcd %s", k.Kubernetes, k.Etcd)
-	line("State", "%s at revision %d", size(k.State), k.Revision)
-	line("File", "%s, %s", size(k.Size), k.Digest)
-	line("Signature", "%s", strings.TrimSpace(string(k.Verdict)+" "+string(k.Signer)))
-	line("At", "%s", k.Where())
-	switch {
-	case k.Test == nil:
-		line("Tested", "no; run \"kubewright backup test %s\"", k.Name)
-	case k.Test.Failed != "":
-		line("Tested", "FAILED at %s on %s: %s", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Failed)
-	default:
-		line("Tested", "%s on %s: %d objects", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Objects)
-	}
-	for i, r := range k.Recipients {
-		whose := ""
-		if i == 0 {
-			whose = " (the cluster itself)"
-		}
-		line("Recipient", "%s%s", r, whose)
-	}
-	return t.Flush()
 }
 
 func newBackupTest(deps dependencies) *cobra.Command {
@@ -231,7 +162,7 @@ that it is intact.`,
 				}
 				return f.printResult(c, i, true, func(out io.Writer) error {
 					_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
-						*identity, i.Name, size(i.State))
+						*identity, i.Name, ui.Bytes(i.State))
 					return err
 				})
 			}

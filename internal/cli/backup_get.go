@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 func newBackupGet(deps dependencies) *cobra.Command {
@@ -40,7 +41,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: backup %s is %s\n", k.Name, k.Verdict)
 			}
 			return f.printResult(c, i, true, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, size(i.Size))
+				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, ui.Bytes(i.Size))
 				return err
 			})
 		})

@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleBuild(f *bundleFlags) *cobra.Command {
@@ -43,18 +40,18 @@ version keep them until you pass --without.`,
 				return err
 			}
 			o.Kubernetes = withVersionPrefix(o.Kubernetes)
-			line := newStatusLine(c.ErrOrStderr())
-			o.Progress = buildProgress(line)
+			line := report.NewStatusLine(c.ErrOrStderr())
+			o.Progress = report.BuildProgress(line)
 			start := time.Now()
 			result, err := build.Build(c.Context(), store, o)
-			line.end()
+			line.End()
 			if err != nil {
 				return err
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), result)
+				return report.JSON(c.OutOrStdout(), result)
 			}
-			return showBuilt(c.OutOrStdout(), result, time.Since(start), f.storeFlag())
+			return report.Built(c.OutOrStdout(), result, time.Since(start), f.storeFlag())
 		},
 	}
 	p := c.Flags()
@@ -81,51 +78,4 @@ func defaultDistro() string {
 		}
 	}
 	return ""
-}
-
-// showBuilt prints the build time of each rebuilt component, followed by a summary. It appends storeFlag to the
-// command that it suggests.
-func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, storeFlag string) error {
-	built := slices.DeleteFunc(slices.Clone(r.Built), func(b build.Built) bool { return b.Unchanged })
-	slices.SortFunc(built, func(a, b build.Built) int { return int(b.Elapsed - a.Elapsed) })
-	if len(built) > 0 {
-		t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-		fmt.Fprintln(t, "BUILT\tTIME")
-		for _, b := range built {
-			fmt.Fprintf(t, "%s\t%s\n", b.Name, round(b.Elapsed))
-		}
-		if err := t.Flush(); err != nil {
-			return err
-		}
-	}
-	_, err := fmt.Fprintf(w, "Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+
-		"To list its contents, run: kubewright bundle show %s%s\n",
-		r.Bundle.Name(), len(r.Bundle.Parts), size(r.Bundle.Size), len(built), len(r.Built), round(elapsed),
-		r.Bundle.Kubernetes, storeFlag)
-	return err
-}
-
-func round(d time.Duration) time.Duration {
-	if d < 10*time.Second {
-		return d.Round(100 * time.Millisecond)
-	}
-	return d.Round(time.Second)
-}
-
-// buildProgress returns a callback that shows build progress on the status line.
-func buildProgress(line *statusLine) func(build.Progress) {
-	return func(p build.Progress) {
-		where := fmt.Sprintf("[%*d/%d] %s: ", len(fmt.Sprint(p.Total)), p.Number, p.Total, p.Component)
-		switch {
-		case p.Unchanged:
-			line.print(where + "unchanged")
-		case p.Done:
-			line.print(where + "built in " + round(p.Elapsed).String())
-		default:
-			start := time.Now().Add(-p.Elapsed)
-			line.set(func() string {
-				return fmt.Sprintf("%s%s, %s", where, p.Step, time.Since(start).Round(time.Second))
-			})
-		}
-	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleExport(f *bundleFlags) *cobra.Command {
@@ -52,13 +54,13 @@ Content shared by several bundles is written once. The file appears only when it
 				file = "kubewright-" + bundles[0].Kubernetes + "-" + strings.ReplaceAll(bundles[0].Platform, "/", "-") +
 					".tar.zst"
 			}
-			line := newStatusLine(c.ErrOrStderr())
+			line := report.NewStatusLine(c.ErrOrStderr())
 			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
 				return store.Export(c.Context(), w, bundles, func(bytes, total int64) {
-					line.set(func() string { return fmt.Sprintf("exporting, %s of %s", size(bytes), size(total)) })
+					line.Set(func() string { return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes), ui.Bytes(total)) })
 				})
 			})
-			line.end()
+			line.End()
 			if err != nil {
 				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
 					Elsewhere: "--file"})
@@ -67,12 +69,12 @@ Content shared by several bundles is written once. The file appears only when it
 				return nil
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles})
+				return report.JSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles})
 			}
 			for _, b := range bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %s\n", b.Name(), b.Digest)
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", file, size(written))
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", file, ui.Bytes(written))
 			return err
 		},
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleImport(f *bundleFlags) *cobra.Command {
@@ -41,20 +43,20 @@ printed.`,
 			if err != nil {
 				fmt.Fprintln(c.ErrOrStderr(), err) // A damaged store is not fatal: the import may repair it.
 			}
-			line := newStatusLine(c.ErrOrStderr())
+			line := report.NewStatusLine(c.ErrOrStderr())
 			added, err := store.Import(c.Context(), r, func(bytes int64) {
-				line.set(func() string { return "importing, " + size(bytes) })
+				line.Set(func() string { return "importing, " + ui.Bytes(bytes) })
 			})
-			line.end()
+			line.End()
 			if err != nil {
 				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(),
 					Elsewhere: "--store"})
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), added)
+				return report.JSON(c.OutOrStdout(), added)
 			}
 			for _, b := range added {
-				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts), size(b.Size),
+				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts), ui.Bytes(b.Size),
 					b.Digest)
 				for _, old := range before {
 					if old.Name() == b.Name() && old.Digest != b.Digest {

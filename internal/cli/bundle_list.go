@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
-	"io"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleList(f *bundleFlags) *cobra.Command {
@@ -29,7 +26,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				if list == nil {
 					list = []*bundle.Bundle{}
 				}
-				if err := writeJSON(c.OutOrStdout(), list); err != nil {
+				if err := report.JSON(c.OutOrStdout(), list); err != nil {
 					return err
 				}
 				return damaged
@@ -40,21 +37,10 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 						"\"kubewright bundle import\".\n", store.Dir())
 				return nil
 			}
-			if err := showBundles(c.OutOrStdout(), list); err != nil {
+			if err := report.Bundles(c.OutOrStdout(), list); err != nil {
 				return err
 			}
 			return damaged
 		},
 	}
-}
-
-// showBundles prints a table of bundles.
-func showBundles(w io.Writer, list []*bundle.Bundle) error {
-	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
-	for _, b := range list {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), size(b.Size),
-			b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
-	}
-	return t.Flush()
 }

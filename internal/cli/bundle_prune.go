@@ -2,14 +2,14 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/ui/prompt"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundlePrune(f *bundleFlags) *cobra.Command {
@@ -45,7 +45,7 @@ that command to finish.`,
 					return err
 				}
 				err := ask(c, "Remove this data?", errors.New("nothing was removed"))
-				if errors.Is(err, errNonInteractive) {
+				if errors.Is(err, prompt.ErrNonInteractive) {
 					return cmdline.Usagef("%w: pass --yes, or --dry-run to preview", err)
 				}
 				if err != nil {
@@ -67,26 +67,7 @@ that command to finish.`,
 
 func (f *bundleFlags) printUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 	if f.output == "json" {
-		return writeJSON(w, u)
+		return report.JSON(w, u)
 	}
-	return showUnneeded(w, u, what)
-}
-
-// showUnneeded prints the unused data in a store. The what argument ends the summary, as in "would be removed".
-func showUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {
-	if u.Empty() {
-		_, err := fmt.Fprintln(w, "Nothing to remove.")
-		return err
-	}
-	for _, b := range u.Bundles {
-		fmt.Fprintf(w, "bundle %s\n", b)
-	}
-	for _, n := range u.Notes {
-		fmt.Fprintf(w, "unused build output: %s\n", n)
-	}
-	if u.Left > 0 {
-		fmt.Fprintf(w, "left by interrupted commands: %s\n", words.Count(u.Left, "file"))
-	}
-	_, err := fmt.Fprintf(w, "%s; %s %s\n", words.Count(u.Blobs, "blob"), size(u.Bytes), what)
-	return err
+	return report.Unneeded(w, u, what)
 }

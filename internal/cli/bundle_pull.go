@@ -1,16 +1,12 @@
 package cli
 
 import (
-	"fmt"
-	"io"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/pull"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
@@ -40,17 +36,17 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 			}
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
 			o.Agent = deps.agent
-			line, start := newStatusLine(c.ErrOrStderr()), time.Now()
-			o.Status = pullProgress(line)
+			line, start := report.NewStatusLine(c.ErrOrStderr()), time.Now()
+			o.Status = report.PullProgress(line)
 			result, err := pull.Pull(c.Context(), store, o)
-			line.end()
+			line.End()
 			if err != nil {
 				return err
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), result)
+				return report.JSON(c.OutOrStdout(), result)
 			}
-			return showPulled(c.OutOrStdout(), result, time.Since(start))
+			return report.Pulled(c.OutOrStdout(), result, time.Since(start))
 		},
 	}
 	p := c.Flags()
@@ -68,42 +64,4 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
 	return c
-}
-
-// showPulled prints how the parts of a pulled bundle were verified, followed by a summary.
-func showPulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
-	showVerified(w, r.Bundle)
-	if r.Replaced != "" {
-		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
-			"this restarts in a running cluster.\n", r.Replaced)
-	}
-	_, err := fmt.Fprintf(w, "\nKubernetes %s: %d parts, %s, %s downloaded, in %s\n", r.Bundle.Name(),
-		len(r.Bundle.Parts), size(r.Bundle.Size), size(r.Downloaded), round(elapsed))
-	return err
-}
-
-// showVerified lists the parts of a pulled bundle, grouped by how they were verified.
-func showVerified(w io.Writer, b *bundle.Bundle) {
-	parts := map[string]string{}
-	for _, p := range b.Parts {
-		if p.Verified != "" {
-			parts[p.Verified] += fmt.Sprintf("    %s %s\n", p.Kind, p.Name)
-		}
-	}
-	if len(parts) > 0 {
-		fmt.Fprintln(w, "\nVERIFIED WHEN PULLED")
-	}
-	for _, verified := range slices.Sorted(maps.Keys(parts)) {
-		fmt.Fprintf(w, "%s:\n%s", verified, parts[verified])
-	}
-}
-
-// pullProgress returns a callback that shows download progress on the status line.
-func pullProgress(line *statusLine) func(pull.Status) {
-	return func(s pull.Status) {
-		line.set(func() string { return "downloaded " + size(s.Received()) })
-		if s.Finished != "" {
-			line.print(fmt.Sprintf("[%2d/%d] %s", s.Done, s.Total, s.Finished))
-		}
-	}
 }

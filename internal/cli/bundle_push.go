@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/push"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // pushFlags holds the flags of "bundle push".
@@ -90,7 +91,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	case err != nil:
 		return err
 	case f.output == "json":
-		return writeJSON(c.OutOrStdout(), map[string]any{"images": images, "mirror": to.Mirror()})
+		return report.JSON(c.OutOrStdout(), map[string]any{"images": images, "mirror": to.Mirror()})
 	}
 	advise(c.OutOrStdout(), to, images)
 	return nil

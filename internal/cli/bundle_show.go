@@ -2,14 +2,11 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleShow(f *bundleFlags) *cobra.Command {
@@ -33,9 +30,9 @@ it also lists every blob and the reason for each version.`,
 				return err
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), b)
+				return report.JSON(c.OutOrStdout(), b)
 			}
-			return showBundle(c.OutOrStdout(), b, packages)
+			return report.Bundle(c.OutOrStdout(), b, packages)
 		},
 	}
 	platformFlag(c, &platform)
@@ -58,65 +55,4 @@ func findBundle(ctx context.Context, store *bundle.Store, args []string, platfor
 		}
 	}
 	return nil, bundle.NotFoundError{Kubernetes: "of any version", Platform: platform, Dir: store.Dir()}
-}
-
-// showBundle prints the parts of a bundle and, optionally, its individual packages.
-func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
-	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), size(b.Size), b.Toolchain, b.Digest)
-	var images, binaries, repositories [][]string
-	for _, p := range b.Parts {
-		var bytes int64
-		for _, blob := range p.Blobs {
-			bytes += blob.Size
-		}
-		switch p.Kind {
-		case bundle.Image:
-			name := p.Name
-			if p.Test {
-				name += " (for tests)"
-			}
-			images = append(images, []string{name, p.Version, size(bytes), p.Licences, p.Source})
-		case bundle.Programs:
-			for _, blob := range p.Blobs {
-				binaries = append(binaries, []string{blob.Title, blob.Version, size(blob.Size), blob.Licences,
-					blob.Source, strings.Join(blob.Commands, " ")})
-			}
-		case bundle.Packages:
-			repositories = append(repositories, []string{p.Name, fmt.Sprint(len(p.Blobs) - 1), size(bytes), p.Source,
-				p.Choice})
-			for _, blob := range p.Blobs {
-				if packages && blob.MediaType != bundle.RepositoryLayer {
-					repositories = append(repositories, []string{"  " + blob.Title, blob.Version, size(blob.Size),
-						blob.Source, blob.Licences})
-				}
-			}
-		}
-	}
-	if err := table(w, "IMAGE VERSION SIZE LICENCE SOURCE", images); err != nil {
-		return err
-	}
-	if err := table(w, "PROGRAM VERSION SIZE LICENCE SOURCE CALLED-AS", binaries); err != nil {
-		return err
-	}
-	if err := table(w, "REPOSITORY PACKAGES SIZE SOURCE VERSIONS", repositories); err != nil {
-		return err
-	}
-	showVerified(w, b)
-	_, err := fmt.Fprintln(w,
-		"\nParts share content, so their sizes add up to more than the bundle's size. Use --packages to list "+
-			"packages, or --output json for all details.")
-	return err
-}
-
-// table prints rows under a header. Spaces in header separate the columns, and hyphens are printed as spaces.
-func table(w io.Writer, header string, rows [][]string) error {
-	if len(rows) == 0 {
-		return nil
-	}
-	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "\n"+strings.ReplaceAll(strings.ReplaceAll(header, " ", "\t"), "-", " "))
-	for _, r := range rows {
-		fmt.Fprintln(t, strings.TrimRight(strings.Join(r, "\t"), "\t"))
-	}
-	return t.Flush()
 }

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -26,20 +26,20 @@ bundle import".`,
 			if err != nil {
 				return err
 			}
-			line := newStatusLine(c.ErrOrStderr())
+			line := report.NewStatusLine(c.ErrOrStderr())
 			v, err := store.Verify(c.Context(), func(bytes int64) {
-				line.set(func() string { return "verifying, " + size(bytes) })
+				line.Set(func() string { return "verifying, " + ui.Bytes(bytes) })
 			})
-			line.end()
+			line.End()
 			if err != nil {
 				return err
 			}
 			if f.output == "json" {
-				if err := writeJSON(c.OutOrStdout(), v); err != nil {
+				if err := report.JSON(c.OutOrStdout(), v); err != nil {
 					return err
 				}
 			} else {
-				showVerification(c.OutOrStdout(), v)
+				report.Verification(c.OutOrStdout(), v)
 			}
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
@@ -49,13 +49,4 @@ bundle import".`,
 			return nil
 		},
 	}
-}
-
-// showVerification prints the faults in a store, followed by a summary.
-func showVerification(w io.Writer, v *bundle.Verification) {
-	for _, fault := range v.Faults {
-		fmt.Fprintln(w, fault)
-	}
-	fmt.Fprintf(w, "%s, %d blobs, %s: %d missing or damaged\n",
-		words.Count(len(v.Bundles), "bundle"), v.Blobs, size(v.Bytes), len(v.Faults))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/machines"
 )
@@ -123,7 +124,7 @@ Exit codes:
 	root.SetFlagErrorFunc(explainFlags)
 	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
 		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(),
-		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), newMachines(),
+		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
 		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newVersion())

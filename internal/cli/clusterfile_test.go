@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // clusterFilePage is the path of the cluster file reference. The part of the page after the marker comment is generated
@@ -109,7 +110,7 @@ func reference(t *testing.T, s fileSchema) string {
 
 // defaultColumn returns the Default cell of a field in the reference page. If the default depends on other fields, the
 // cell refers to the description.
-func defaultColumn(f fieldDoc) string {
+func defaultColumn(f report.Field) string {
 	switch {
 	case f.Default != nil:
 		return draft.InLine(f.Default)

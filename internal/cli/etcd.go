@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newEtcd(deps dependencies) *cobra.Command {
@@ -70,7 +70,7 @@ command again.`,
 				w.view.Pause()
 				defer w.view.Resume()
 				if f.output == "text" {
-					if err := showRecovery(c.OutOrStdout(), r); err != nil {
+					if err := report.RecoveryPreview(c.OutOrStdout(), r); err != nil {
 						return err
 					}
 				}
@@ -88,7 +88,7 @@ command again.`,
 				fmt.Fprintf(c.OutOrStdout(),
 					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. %s\n\n  %s\n", of,
 					from, ui.Seconds(time.Since(start)), next, apply)
-				fmt.Fprint(c.OutOrStdout(), afterRecovery(events))
+				fmt.Fprint(c.OutOrStdout(), report.AfterRecovery(events))
 			}
 			return err
 		},
@@ -102,39 +102,4 @@ command again.`,
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	_ = c.MarkFlagRequired("from") // Marking the flag cannot fail, because the flag exists.
 	return c
-}
-
-// afterRecovery returns advice on which clients to restart after an etcd recovery. The surviving member may have
-// lagged, and a watch that resumes at a revision that the member has not reached yet misses all changes until then.
-func afterRecovery(events bool) string {
-	if events {
-		return "\nThen restart clients that watch events, such as event exporters: their watches may miss events.\n"
-	}
-	return "\nThen restart your controllers and operators: if the surviving member lagged, their watches miss changes.\n"
-}
-
-// showRecovery prints what the recovery will do and what will be lost.
-func showRecovery(out io.Writer, r operation.EtcdRecovery) error {
-	var b strings.Builder
-	if r.Again {
-		fmt.Fprintf(&b,
-			"The etcd member on %s is already a single-member cluster; resuming the interrupted recovery.\n",
-			r.Host)
-	} else {
-		fmt.Fprintf(&b,
-			"etcd will be rebuilt from the data on %s. Writes that reached only other members will be lost.\n", r.Host)
-	}
-	if len(r.Ends) > 0 {
-		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n", strings.Join(r.Ends, ", "))
-	}
-	if len(r.Restarts) > 0 {
-		fmt.Fprintf(&b, "The control plane components, the kubelet and kube-proxy will restart on %s.\n", strings.Join(r.Restarts, ", "))
-	}
-	if len(r.Unreachable) > 0 {
-		fmt.Fprintf(&b,
-			"Unreachable: %s. These hosts must not come back with their old data, because they could form a second "+
-				"cluster. Reinstall them, or remove them from the cluster file.\n", strings.Join(r.Unreachable, ", "))
-	}
-	_, err := io.WriteString(out, ui.Printable(b.String()))
-	return err
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newExplain() *cobra.Command {
@@ -51,9 +51,9 @@ set there.`,
 				return cmdline.Usage(err)
 			}
 			if output == "json" {
-				return writeJSON(c.OutOrStdout(), f)
+				return report.JSON(c.OutOrStdout(), f)
 			}
-			return f.show(c.OutOrStdout(), file)
+			return f.Show(c.OutOrStdout(), file)
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
@@ -103,30 +103,11 @@ func (s fileSchema) valueInFile(path string) any {
 	return at
 }
 
-// fieldDoc describes a cluster file field, for text and JSON output.
-type fieldDoc struct {
-	// Field is the full path, such as "network.flannel.backend". It is empty for the top level.
-	Field string `json:"field"`
-	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
-	Type string `json:"type"`
-	// Holds is the field's type in the older wording that JSON output keeps for compatibility, such as "text" or "list
-	// of texts".
-	Holds    string   `json:"holds"`
-	Required bool     `json:"required,omitempty"`
-	Values   []string `json:"values,omitempty"` // the allowed values
-	// Default is the field's default value, or nil if there is none or it depends on other fields. The Said field holds
-	// the value in the user's cluster file, or nil if it is unset.
-	Default any        `json:"default,omitempty"`
-	Said    any        `json:"said,omitempty"`
-	What    string     `json:"what"`
-	Fields  []fieldDoc `json:"fields,omitempty"` // nested fields, or the fields of each list item
-}
-
 // listIndex matches a list index in a field path. Lookups ignore it.
 var listIndex = regexp.MustCompile(`\[[0-9]*\]`)
 
 // find returns the description of the field at a dotted path.
-func (s fileSchema) find(path string) (fieldDoc, error) {
+func (s fileSchema) find(path string) (report.Field, error) {
 	at, done := s.Node, ""
 	f := s.explain("", at, true)
 	if path == "" {
@@ -165,14 +146,14 @@ func (s fileSchema) objectNode(n *schema.Node) *schema.Node {
 }
 
 // explain describes a field and its direct children.
-func (s fileSchema) explain(path string, n *schema.Node, required bool) fieldDoc {
+func (s fileSchema) explain(path string, n *schema.Node, required bool) report.Field {
 	f := s.brief(path, n, required)
 	inside := s.objectNode(n)
 	for _, name := range slices.Sorted(maps.Keys(inside.Properties)) {
 		f.Fields = append(f.Fields, s.brief(strings.TrimPrefix(path+"."+name, "."), inside.Properties[name],
 			slices.Contains(inside.Required, name)))
 	}
-	slices.SortStableFunc(f.Fields, func(a, b fieldDoc) int { // Sort required fields first.
+	slices.SortStableFunc(f.Fields, func(a, b report.Field) int { // Sort required fields first.
 		switch {
 		case a.Required == b.Required:
 			return 0
@@ -184,8 +165,8 @@ func (s fileSchema) explain(path string, n *schema.Node, required bool) fieldDoc
 	return f
 }
 
-func (s fileSchema) brief(path string, n *schema.Node, required bool) fieldDoc {
-	f := fieldDoc{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
+func (s fileSchema) brief(path string, n *schema.Node, required bool) report.Field {
+	f := report.Field{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
 		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
 	if n.Const != "" {
 		f.Values = []string{n.Const}
@@ -237,62 +218,6 @@ func (s fileSchema) holds(n *schema.Node, many bool) string {
 		return words[n.Type][1]
 	}
 	return words[n.Type][0]
-}
-
-// show prints the description as text, wrapped at 80 columns.
-func (f fieldDoc) show(w io.Writer, file string) error {
-	var b strings.Builder
-	if f.Field != "" {
-		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.summary(file))
-	}
-	for _, line := range wrapWords(f.What, 78) {
-		b.WriteString("  " + line + "\n")
-	}
-	if len(f.Fields) > 0 {
-		b.WriteString("\n")
-	}
-	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.summary(file))
-		for _, line := range wrapWords(sub.What, 78) {
-			b.WriteString("  " + line + "\n")
-		}
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
-}
-
-// summary returns a one-line summary of the field: its type, allowed values, default and current value.
-func (f fieldDoc) summary(file string) string {
-	text := f.Type
-	if f.Required {
-		text += ", required"
-	}
-	if len(f.Values) > 0 {
-		text += " (" + strings.Join(f.Values, ", ") + ")"
-	}
-	if f.Default != nil {
-		text += "; default: " + draft.InLine(f.Default)
-	}
-	if f.Said != nil {
-		text += "; " + file + ": " + draft.InLine(f.Said)
-	}
-	return text
-}
-
-// wrapWords splits text at spaces into lines of at most width bytes, unless a single word is longer.
-func wrapWords(text string, width int) []string {
-	var lines []string
-	line := ""
-	for _, word := range strings.Fields(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			lines, line = append(lines, line), ""
-		}
-		line = strings.TrimPrefix(line+" "+word, " ")
-	}
-	if line != "" {
-		lines = append(lines, line)
-	}
-	return lines
 }
 
 // completeField completes the name of a field in a shell.

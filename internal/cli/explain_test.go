@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // runCLI runs the program and returns its combined standard output and standard error.
@@ -60,7 +62,7 @@ func TestExplain(t *testing.T) {
 		}
 	}
 	out, err := runCLI("explain", "etcd", "--output", "json")
-	var f fieldDoc
+	var f report.Field
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
 		f.Fields[0].Default != 2379.0 || f.Fields[0].Type != "integer" || f.Fields[0].Holds != "number" {
 		t.Errorf("as JSON: %s, %v", out, err)

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // helpColumns is the maximum width of help text.
@@ -26,28 +28,7 @@ func customizeHelp(root *cobra.Command) {
 			fmt.Fprintf(c.OutOrStdout(), "Unknown command \"%s %s\".\n%s\n", c.CommandPath(), typed, lead)
 			return
 		}
-		c.Long = reflow(examples.Replace(c.Long), helpColumns)
+		c.Long = ui.Reflow(examples.Replace(c.Long), helpColumns)
 		show(c, args)
 	})
-}
-
-// reflow rewraps the paragraphs of text to the given width. Long words are not split, and lines that start with a space
-// are left unchanged.
-func reflow(text string, columns int) string {
-	var lines []string
-	open := false // open is true if more words can be appended to the last line.
-	for line := range strings.SplitSeq(text, "\n") {
-		if line == "" || strings.HasPrefix(line, " ") {
-			lines, open = append(lines, line), false
-			continue
-		}
-		for word := range strings.FieldsSeq(line) {
-			if last := len(lines) - 1; open && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
-				lines[last] += " " + word
-			} else {
-				lines, open = append(lines, word), true
-			}
-		}
-	}
-	return strings.Join(lines, "\n")
 }

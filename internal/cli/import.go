@@ -15,6 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/importer"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -132,11 +134,11 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 		return err
 	}
 	if asJSON {
-		err = writeJSON(out, r)
+		err = report.JSON(out, r)
 	} else {
 		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", r.Summary(), r.File,
 			words.Count(r.Count(importer.Carried), "key"), r.Source, r.Count(importer.NotCarried),
-			r.Count(importer.NotNeeded), reflow("Warning: "+r.Warning, helpColumns))
+			r.Count(importer.NotNeeded), ui.Reflow("Warning: "+r.Warning, helpColumns))
 	}
 	if err != nil || len(r.Problems) == 0 {
 		return err

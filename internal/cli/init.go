@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/machines"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -114,7 +115,7 @@ configuration:
 		"number of control plane nodes, taken from the first hosts (default 3, or 1 with fewer than 3 hosts)")
 	f.BoolVar(&in.Full, "full", false, "add all other fields as comments, with their defaults")
 	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines as hosts")
-	f.StringVar(&set, "set", defaultSet(), "machine set to use with --from-machines")
+	f.StringVar(&set, "set", machinescli.DefaultSet(), "machine set to use with --from-machines")
 	f.BoolVar(&look, "look", false, "inspect the hosts over SSH, and record the findings in the file")
 	at.addHosts(c)
 	return c
@@ -175,7 +176,7 @@ func fileExistsError(file string) error {
 // addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
 // unless the user gave a key.
 func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
-	set, err := openSet(c, name, machines.DefaultCacheDir)
+	set, err := machinescli.OpenSet(c, name, machines.DefaultCacheDir)
 	if err != nil {
 		return err
 	}

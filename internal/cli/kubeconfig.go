@@ -2,18 +2,12 @@ package cli
 
 import (
 	"cmp"
-	"encoding/pem"
-	"errors"
 	"fmt"
-	"io/fs"
-	"net"
 	"net/url"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -136,29 +130,11 @@ func (k *kubeconfigFlags) check() error {
 		return cmdline.Usagef("--ttl %s: expected at least 10m", k.ttl)
 	}
 	if k.server != "" {
-		if _, err := serverURL(k.server, 0); err != nil {
+		if _, err := kubeconfig.ServerURL(k.server, 0); err != nil {
 			return cmdline.Usagef("--server %q: %w", k.server, err)
 		}
 	}
 	return nil
-}
-
-// serverURL converts HOST, HOST:PORT or a URL to a server URL for a kubeconfig. port is the default for a plain HOST.
-func serverURL(address string, port int) (string, error) {
-	if !strings.Contains(address, "://") {
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(port))
-		}
-		address = "https://" + address
-	}
-	u, err := url.Parse(address)
-	switch {
-	case err != nil:
-		return "", errors.New("expected HOST, HOST:PORT or https://HOST:PORT")
-	case u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return "", errors.New("expected HOST, HOST:PORT or https://HOST:PORT")
-	}
-	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
 // inServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
@@ -194,7 +170,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 		return nil, nil, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
 	}
 	address := cmp.Or(k.server, w.cluster.PublicAddress(), issued.Host.Address)
-	server, err := serverURL(address, w.cluster.Cluster.APIServer.Port)
+	server, err := kubeconfig.ServerURL(address, w.cluster.Cluster.APIServer.Port)
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
@@ -203,21 +179,9 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)
 	}
-	file = kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
+	file = kubeconfig.New(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
 	file.Clusters[w.cluster.Name].TLSServerName = w.cluster.TLSServerName(server)
 	return file, issued.Former, nil
-}
-
-// kubeconfig returns a kubeconfig for one user of a cluster. The user entry includes the cluster name, so that
-// kubeconfigs for several clusters can be merged.
-func kubeconfig(cluster, user, server string, ca, certificate, key []byte) *api.Config {
-	name := user + "@" + cluster
-	return &api.Config{
-		Clusters:       map[string]*api.Cluster{cluster: {Server: server, CertificateAuthorityData: ca}},
-		AuthInfos:      map[string]*api.AuthInfo{name: {ClientCertificateData: certificate, ClientKeyData: key}},
-		Contexts:       map[string]*api.Context{name: {Cluster: cluster, AuthInfo: name}},
-		CurrentContext: name,
-	}
 }
 
 // write prints the kubeconfig, writes it to a file, or merges it into the user's kubeconfig, depending on the flags.
@@ -232,9 +196,9 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	}
 	path := k.out
 	if k.merge {
-		path = userKubeconfig()
+		path = kubeconfig.DefaultPath()
 		var err error
-		if file, err = mergeWithFile(path, file, former); err != nil {
+		if file, err = kubeconfig.MergeWithFile(path, file, former); err != nil {
 			return err
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -255,83 +219,4 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "Wrote %s, context %s, valid for %s. Try: kubectl%s get nodes\n", path,
 		file.CurrentContext, ui.Seconds(k.ttl), use)
 	return err
-}
-
-// userKubeconfig returns the path of the kubeconfig that kubectl uses. It resolves symlinks, so that replacing the file
-// keeps the link.
-func userKubeconfig() string {
-	path := clientcmd.NewDefaultPathOptions().GetDefaultFilename()
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		return target
-	}
-	return path
-}
-
-// mergeWithFile returns the kubeconfig at path with the entries of another kubeconfig added. It does not write the
-// file. The former argument lists the digests of all CAs that the added cluster has ever had.
-func mergeWithFile(path string, add *api.Config, former []string) (*api.Config, error) {
-	existing, err := readKubeconfig(path)
-	if err != nil {
-		return nil, err
-	}
-	merged, err := mergeKubeconfig(existing, add, former)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return merged, nil
-}
-
-// readKubeconfig reads a kubeconfig. It returns an empty one if the file does not exist.
-func readKubeconfig(path string) (*api.Config, error) {
-	existing, err := clientcmd.LoadFromFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return api.NewConfig(), nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot merge into %s, which is not a readable kubeconfig: %w", path, err)
-	}
-	return existing, nil
-}
-
-// mergeKubeconfig returns a copy of the existing kubeconfig with the cluster, user and context of a new kubeconfig
-// added, and makes that context current. Other entries are kept.
-func mergeKubeconfig(existing, add *api.Config, former []string) (*api.Config, error) {
-	merged := existing.DeepCopy()
-	for name, c := range add.Clusters {
-		// Do not overwrite a different cluster that has the same name.
-		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,
-			c.CertificateAuthorityData, former) {
-			return nil, fmt.Errorf(
-				"a different cluster named %s already exists, at %s. If it is obsolete, remove it with "+
-					"\"kubectl config delete-cluster %s\"; otherwise write a separate file with -o",
-				name, was.Server, name)
-		}
-		merged.Clusters[name] = c
-	}
-	for name, u := range add.AuthInfos {
-		merged.AuthInfos[name] = u
-	}
-	for name, x := range add.Contexts {
-		if was := merged.Contexts[name]; was != nil {
-			x = x.DeepCopy()
-			x.Namespace = was.Namespace // Keep the namespace that the user chose for this context.
-		}
-		merged.Contexts[name] = x
-	}
-	merged.CurrentContext = add.CurrentContext
-	return merged, nil
-}
-
-// sameCluster reports whether any CA in an existing kubeconfig is a current or former CA of the cluster.
-func sameCluster(known, now []byte, former []string) bool {
-	ours := append(pemDigests(now), former...)
-	return slices.ContainsFunc(pemDigests(known), func(digest string) bool { return slices.Contains(ours, digest) })
-}
-
-func pemDigests(text []byte) []string {
-	var digests []string
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		digests = append(digests, resource.DigestOf(block.Bytes))
-	}
-	return digests
 }

@@ -2,10 +2,8 @@ package cli
 
 import (
 	"bytes"
-	"encoding/pem"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,23 +12,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 )
-
-func TestServerURL(t *testing.T) {
-	for address, want := range map[string]string{
-		"10.0.0.11": "https://10.0.0.11:6443", "k8s.example.com": "https://k8s.example.com:6443",
-		"k8s.example.com:443": "https://k8s.example.com:443",
-		"fd00::11":            "https://[fd00::11]:6443", "[fd00::11]:443": "https://[fd00::11]:443",
-		"https://k8s.example.com/":          "https://k8s.example.com",
-		"https://rancher.example.com/k8s/a": "https://rancher.example.com/k8s/a", "http://k8s.example.com": "",
-		"https://u:p@k8s.example.com": "", "a b": "", "https://": "",
-	} {
-		if got, err := serverURL(address, 6443); got != want || (err == nil) == (want == "") {
-			t.Errorf("%s: %q, %v; want %q", address, got, err, want)
-		}
-	}
-}
 
 func TestKubeconfigUsage(t *testing.T) {
 	for args, want := range map[string]string{
@@ -81,7 +64,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	ca := testCA(t)
 	// Merge twice: the second merge replaces the first.
 	for _, server := range []string{"https://10.0.0.11:6443", "https://10.0.0.12:6443"} {
-		if err := k.write(c, kubeconfig("prod", "jane", server, ca, []byte("c"), []byte("k"))); err != nil {
+		if err := k.write(c, kubeconfig.New("prod", "jane", server, ca, []byte("c"), []byte("k"))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,21 +91,21 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 		t.Errorf("stdout %q, stderr %q", &out, &said)
 	}
 	// Neither a different cluster with the same name nor an unparsable file is overwritten.
-	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
+	if err := k.write(c, kubeconfig.New("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "a different cluster named prod already exists, at https://10.0.0.12:6443") {
 		t.Errorf("merging over a different cluster: %v", err)
 	}
 	if err := os.WriteFile(real, []byte("a: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", ca, nil, nil)); err == nil ||
+	if err := k.write(c, kubeconfig.New("prod", "jane", "https://x:6443", ca, nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "cannot merge into") {
 		t.Errorf("merging into an invalid kubeconfig: %v", err)
 	}
 	// A missing kubeconfig is created.
 	fresh := filepath.Join(dir, "home", ".kube", "config")
 	t.Setenv("KUBECONFIG", fresh)
-	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", ca, nil, nil)); err != nil {
+	if err := k.write(c, kubeconfig.New("prod", "jane", "https://x:6443", ca, nil, nil)); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(fresh); err != nil {
@@ -134,35 +117,12 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	c := &cobra.Command{}
 	var out bytes.Buffer
 	c.SetOut(&out)
-	if err := (&kubeconfigFlags{}).write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), []byte("c"),
+	if err := (&kubeconfigFlags{}).write(c, kubeconfig.New("prod", "jane", "https://x:6443", testCA(t), []byte("c"),
 		[]byte("k"))); err != nil {
 		t.Fatal(err)
 	}
 	got, err := clientcmd.Load(out.Bytes())
 	if err != nil || got.CurrentContext != "jane@prod" {
 		t.Errorf("got %+v, %v", got, err)
-	}
-}
-
-func TestMergeKubeconfigAfterRotation(t *testing.T) {
-	old, next := testCA(t), testCA(t)
-	block, _ := pem.Decode(old)
-	former := []string{resource.DigestOf(block.Bytes)}
-	for name, c := range map[string]struct {
-		known, now []byte
-		former     []string
-		same       bool
-	}{
-		"rotation started":            {old, slices.Concat(next, old), nil, true},
-		"rotation finished":           {slices.Concat(old, next), next, nil, true},
-		"whole rotation missed":       {old, next, former, true},
-		"another cluster":             {testCA(t), next, former, false},
-		"existing entry without a CA": {nil, next, former, false},
-	} {
-		got, err := mergeKubeconfig(kubeconfig("prod", "jane", "", c.known, nil, nil),
-			kubeconfig("prod", "jane", "", c.now, nil, nil), c.former)
-		if (err == nil) != c.same || c.same && !bytes.Equal(got.Clusters["prod"].CertificateAuthorityData, c.now) {
-			t.Errorf("%s: %v", name, err)
-		}
 	}
 }

@@ -1,21 +1,17 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
-	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // followInterval is the polling interval for --follow.
@@ -99,7 +95,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 			if found.Source != source {
 				fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", found.Source)
 			}
-			err = printLog(c.OutOrStdout(), found.Lines)
+			err = report.Log(c.OutOrStdout(), found.Lines)
 		}
 		if err != nil && found.Source != "" {
 			return err
@@ -116,17 +112,4 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 		case <-time.After(followInterval):
 		}
 	}
-}
-
-// printLog prints the lines of a log.
-func printLog(w io.Writer, lines []string) error {
-	text := func(s string) string { return s }
-	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		text = ui.Printable // log content must not send escape sequences to the terminal
-	}
-	out := bufio.NewWriter(w)
-	for _, l := range lines {
-		fmt.Fprintln(out, text(l))
-	}
-	return out.Flush()
 }

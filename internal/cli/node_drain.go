@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newNodeDrain(deps dependencies, file *string) *cobra.Command {
@@ -63,7 +62,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				}
 				w.view.Pause()
 				defer w.view.Resume()
-				if err := showDrain(c.OutOrStdout(), name, p); err != nil || yes {
+				if err := report.Drain(c.OutOrStdout(), name, p); err != nil || yes {
 					return err
 				}
 				return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
@@ -89,24 +88,4 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 	c.Flags().DurationVar(&timeout, "timeout", kubeapi.DrainTime, "how long to wait for Pods to be evicted; at least 1s")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c
-}
-
-// showDrain prints the planned changes to a node and its Pods, without duplicates.
-func showDrain(out io.Writer, node string, p *plan.Plan) error {
-	var lines []string
-	for _, s := range p.Steps {
-		for _, r := range s.Changes {
-			for _, change := range r.Changes {
-				if line := change.String(); !slices.Contains(lines, line) {
-					lines = append(lines, line)
-				}
-			}
-		}
-	}
-	text := node + "\n"
-	for _, line := range lines {
-		text += "  " + line + "\n"
-	}
-	_, err := io.WriteString(out, ui.Printable(text))
-	return err
 }

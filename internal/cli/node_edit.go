@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -13,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // nodeEdit implements the commands that edit the cluster file and optionally apply it.
@@ -39,16 +38,6 @@ func (e *nodeEdit) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.full, "full", false, full)
 	e.f.add(c, "o")
 	e.f.addLockTimeout(c)
-}
-
-// editResult describes a change to the cluster file, for JSON output.
-type editResult struct {
-	File    string `json:"file"`
-	Changed bool   `json:"changed"`
-	// Diff is the change in unified diff format.
-	Diff string `json:"diff,omitempty"`
-	// Plan is the output of "kubewright plan", for commands that show the plan.
-	Plan any `json:"plan,omitempty"`
 }
 
 // run edits the cluster file with a callback, prints the diff, and applies the file if --apply is set. It treats the
@@ -90,7 +79,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	}
 	before, _ := v1alpha1.Text(in.content)
 	after, _ := v1alpha1.Text(content)
-	done := editResult{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
+	done := report.EditResult{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
 	if done.Changed = done.Diff != ""; done.Changed {
 		if err := replaceFile(in.name, content); err != nil {
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
@@ -101,9 +90,9 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	case e.plans && !e.apply:
 		return e.showWithPlan(c, in, done)
 	case e.f.output == "text":
-		err = showEdited(c.OutOrStdout(), done, !e.apply, fileArgument(in.name))
+		err = report.Edit(c.OutOrStdout(), done, !e.apply, fileArgument(in.name))
 	case !e.apply:
-		err = writeJSON(c.OutOrStdout(), done)
+		err = report.JSON(c.OutOrStdout(), done)
 	}
 	if err != nil || !e.apply {
 		return err
@@ -112,23 +101,23 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 }
 
 // showWithPlan prints the diff and then the plan. The diff is printed even if planning fails.
-func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done editResult) error {
+func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResult) error {
 	out := c.OutOrStdout()
 	if e.f.output == "json" {
 		p, err := e.plan(c, in)
 		if err == nil {
-			done.Plan, err = planJSON(p), checkComplete(p)
+			done.Plan, err = report.PlanJSON(p), checkComplete(p)
 		}
-		return errors.Join(writeJSON(out, done), err)
+		return errors.Join(report.JSON(out, done), err)
 	}
-	if err := showEdited(out, done, false, ""); err != nil {
+	if err := report.Edit(out, done, false, ""); err != nil {
 		return err
 	}
 	p, err := e.plan(c, in)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(showPlan(c.OutOrStdout(), p, e.full), checkComplete(p)); err != nil || p.Empty() {
+	if err := errors.Join(report.Plan(c.OutOrStdout(), p, e.full), checkComplete(p)); err != nil || p.Empty() {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", fileArgument(in.name))
@@ -145,21 +134,6 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	}
 	defer w.Close()
 	return w.Plan(c.Context(), w.apply)
-}
-
-// showEdited prints the diff of the cluster file and, optionally, the commands to run next. It appends
-// file to those commands.
-func showEdited(out io.Writer, e editResult, next bool, file string) error {
-	text := e.Diff
-	if !e.Changed {
-		text = e.File + " is already up to date.\n"
-	}
-	if next {
-		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n",
-			file, file)
-	}
-	_, err := io.WriteString(out, ui.Printable(text))
-	return err
 }
 
 // replaceFile atomically replaces a file and preserves its permissions. If path is a symlink, it replaces the target.

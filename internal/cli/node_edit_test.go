@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // Editing a cluster file through a symlink either replaces the target atomically, keeping its permissions, or leaves
@@ -50,7 +52,7 @@ func TestNodeEdit(t *testing.T) {
 		t.Errorf("%v, output: %q", err, out)
 	}
 	out, err = runCLI("node", "remove", "worker21", "--output", "json")
-	var done editResult
+	var done report.EditResult
 	if err != nil || json.Unmarshal([]byte(out), &done) != nil || !done.Changed || done.File != "cluster.yaml" ||
 		!strings.Contains(done.Diff, "\n-"+line) || file() != example {
 		t.Errorf("%v, output: %s", err, out)

@@ -1,15 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"io"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newNodeList(deps dependencies, file *string) *cobra.Command {
@@ -28,34 +26,12 @@ file. It takes no locks and changes no configuration. For node health and proble
 			if err != nil {
 				return err
 			}
-			return f.printResult(c, nodes, true, func(out io.Writer) error { return nodesTable(out, nodes) })
+			return f.printResult(c, nodes, true, func(out io.Writer) error { return report.Nodes(out, nodes) })
 		},
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return c
-}
-
-// nodesTable prints a table of nodes.
-func nodesTable(out io.Writer, nodes []kubeapi.NodeFound) error {
-	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "NAME\tROLES\tREADY\tCORDONED\tVERSION\tADDRESS")
-	for _, n := range nodes {
-		address := ""
-		if len(n.Addresses) > 0 {
-			address = n.Addresses[0]
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, orDash(strings.Join(n.Roles, ",")), yesOrNo(n.Ready),
-			yesOrNo(n.Cordoned), orDash(n.Kubelet), orDash(address))
-	}
-	return t.Flush()
-}
-
-func yesOrNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
 }
 
 // nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.

@@ -5,18 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
-
-// shownLines is the number of diff lines shown for each changed file, unless --full is set.
-const shownLines = 12
 
 func newPlan(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
@@ -69,9 +64,9 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			}
 			w.Close()
 			if f.output == "json" {
-				err = writeJSON(c.OutOrStdout(), planJSON(p))
+				err = report.JSON(c.OutOrStdout(), report.PlanJSON(p))
 			} else {
-				err = showPlan(c.OutOrStdout(), p, full)
+				err = report.Plan(c.OutOrStdout(), p, full)
 			}
 			if err != nil {
 				return err
@@ -127,42 +122,6 @@ func checkComplete(p *plan.Plan) error {
 		return errors.New("the plan is incomplete: fix the problems shown above")
 	}
 	return nil
-}
-
-// planJSON returns a plan in the form used for JSON output. It adds a "blocks" field to each problem, which other
-// findings do not have.
-func planJSON(p *plan.Plan) any {
-	type problem struct {
-		plan.Finding
-		Blocks bool `json:"blocks"`
-	}
-	var problems []problem
-	for _, f := range p.Problems {
-		problems = append(problems, problem{f, f.Blocks})
-	}
-	return struct {
-		*plan.Plan
-		Problems []problem   `json:"problems,omitempty"`
-		Counts   plan.Counts `json:"counts"`
-		Digest   string      `json:"digest"`
-	}{p, problems, p.Counts(), p.Digest()}
-}
-
-// showPlan prints a plan as text. If full is true, it includes complete file diffs and all notes.
-func showPlan(out io.Writer, p *plan.Plan, full bool) error {
-	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
-	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
-	if full {
-		o.Lines, o.Notes = 0, true
-	}
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		o.Color = os.Getenv("NO_COLOR") == ""
-		// A serial console reports no size.
-		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
-			o.Columns, o.Rows = width, height
-		}
-	}
-	return p.Text(out, o)
 }
 
 // savePlan writes a plan for apply. Only the owner can read it, because it contains the cluster file, which may be

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"flag"
 	"maps"
 	"os"
 	"path/filepath"
@@ -25,6 +26,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // Released interfaces must keep working. testdata/released lists the released commands, flags, cluster file fields and
@@ -96,13 +98,13 @@ func fileFields(t *testing.T) []string {
 // jsonOutputs returns, for each command, a sample of the value that the command prints as JSON.
 func jsonOutputs() map[string]any {
 	return map[string]any{
-		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": status.Status{}, "check": doctor.Checks{},
+		"apply": event.Event{}, "plan": report.PlanJSON(&plan.Plan{}), "status": status.Status{}, "check": doctor.Checks{},
 		"doctor":    doctor.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
-		"authorize": authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
-		"certificates": status.CertificateList{}, "explain": fieldDoc{}, "import": importer.Report{},
-		"join-command": operation.JoinInfo{}, "node add": editResult{}, "node list": kubeapi.NodeFound{},
-		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": programVersion{},
+		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
+		"certificates": status.CertificateList{}, "explain": report.Field{}, "import": importer.Report{},
+		"join-command": operation.JoinInfo{}, "node add": report.EditResult{}, "node list": kubeapi.NodeFound{},
+		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": report.Version{},
 	}
 }
 
@@ -163,3 +165,5 @@ func TestReleasedInterfaces(t *testing.T) {
 		}
 	}
 }
+
+var update = flag.Bool("update", false, "regenerate the golden files")

@@ -3,10 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newRestore(deps dependencies) *cobra.Command {
@@ -70,7 +67,7 @@ restore, run the command again.`,
 				w.view.Pause()
 				defer w.view.Resume()
 				if f.output == "text" {
-					if err := showRestoration(c.OutOrStdout(), r, time.Now()); err != nil {
+					if err := report.RestorePreview(c.OutOrStdout(), r, time.Now()); err != nil {
 						return err
 					}
 				}
@@ -169,58 +166,5 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.\n", to, ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
-	return err
-}
-
-// showObjects prints the number of objects and the names of the first few.
-func showObjects(out io.Writer, what string, o backup.Objects) {
-	fmt.Fprintf(out, "%s: %d.\n", what, o.Count)
-	for _, line := range words.Truncate(o.Named, 20) {
-		fmt.Fprintf(out, "  %s\n", line)
-	}
-}
-
-func hasVolumes(o backup.Objects) bool {
-	return slices.ContainsFunc(o.Named, func(name string) bool { return strings.HasPrefix(name, "PersistentVolume") })
-}
-
-// showRestoration prints what the restore will do and what will be lost.
-func showRestoration(out io.Writer, r operation.RestorePreview, now time.Time) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n", r.Backup.Cluster,
-		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
-	if r.Again {
-		b.WriteString("Resuming an interrupted restore from this backup.\n")
-	}
-	if r.Instead != "" {
-		fmt.Fprintf(&b, "An interrupted restore from %s will be abandoned.\n", r.Instead)
-	}
-	if d := r.Difference; d != nil {
-		showObjects(&b, "Objects that will be lost (created after the backup)", d.Lost)
-		showObjects(&b, "Objects that will reappear (deleted after the backup)", d.Back)
-		fmt.Fprintf(&b, "Objects that will be reverted (changed after the backup): %d.\n", d.Changed)
-		if hasVolumes(d.Lost) {
-			b.WriteString(
-				"The data of the lost volumes stays in your storage system, but the cluster will no longer track it. Note their names.\n")
-		}
-		if hasVolumes(d.Back) {
-			b.WriteString("Volumes that reappear may have lost their data when they were deleted.\n")
-		}
-	} else if r.Unknown != "" {
-		fmt.Fprintf(&b, "Cannot list the affected objects: %s\n", r.Unknown)
-	}
-	if len(r.Ends) > 0 {
-		fmt.Fprintf(&b, "On %s, the control plane will be stopped and etcd's data moved aside, not deleted.\n",
-			strings.Join(r.Ends, ", "))
-	}
-	for _, h := range r.Old {
-		fmt.Fprintf(&b,
-			"%s (%s) was a control plane or etcd host when the backup was taken, but is not in the cluster file. "+
-				"Shut it down or reset it.\n", h.Name, h.Address)
-	}
-	for _, p := range r.Careful {
-		fmt.Fprintf(&b, "After the restore: %s\n", p)
-	}
-	_, err := io.WriteString(out, ui.Printable(b.String()))
 	return err
 }

@@ -4,18 +4,30 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"text/tabwriter"
+	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/picture"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
+
+// runsDir returns the directory for run records, following the XDG Base Directory Specification.
+func runsDir() (string, error) {
+	state := os.Getenv("XDG_STATE_HOME")
+	if state == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("finding your home directory: %w", err)
+		}
+		state = filepath.Join(home, ".local", "state")
+	}
+	return filepath.Join(state, "kubewright", "runs"), nil
+}
 
 func newRuns() *cobra.Command {
 	var output string
@@ -42,19 +54,19 @@ can safely delete these files.`,
 			if err != nil {
 				return err
 			}
-			all := []listedRun{}
+			all := []report.ListedRun{}
 			for _, id := range ids {
 				events, err := run.ReadRun(dir, id)
 				if err != nil {
 					fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %v\n", id, err)
 					continue
 				}
-				all = append(all, listedRun{ID: id, Report: run.MakeReport(events)})
+				all = append(all, report.ListedRun{ID: id, Report: run.MakeReport(events)})
 			}
 			if output == "json" {
-				return writeJSON(c.OutOrStdout(), all)
+				return report.JSON(c.OutOrStdout(), all)
 			}
-			return showRuns(c.OutOrStdout(), all)
+			return report.Runs(c.OutOrStdout(), all)
 		},
 	}
 	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "output format: text or json")
@@ -102,9 +114,9 @@ their output, so the file is readable only by you.`,
 			}
 			r := run.MakeReport(events)
 			if *output == "json" {
-				return writeJSON(c.OutOrStdout(), r)
+				return report.JSON(c.OutOrStdout(), r)
 			}
-			return showRun(c.OutOrStdout(), args[0], r)
+			return report.Run(c.OutOrStdout(), args[0], r)
 		},
 	}
 	c.Flags().StringVar(&html, "html", "", "write an HTML timeline to this file, or - for standard output")
@@ -126,59 +138,4 @@ func drawRun(out io.Writer, path, id string, events []event.Event) error {
 	}
 	_, err := fmt.Fprintf(out, "Wrote %s, the timeline of run %s. Open it in a browser.\n", path, id)
 	return err
-}
-
-// shownResources is the number of resources shown for each step on the critical path.
-const shownResources = 3
-
-// showRun prints the outcome of a run, its failures, its critical path and its slowest resources.
-func showRun(out io.Writer, id string, r run.Report) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
-	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"), words.Count(r.Done, "step"),
-		r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
-	for _, v := range r.Failures {
-		fmt.Fprintln(w, ui.Line(v))
-	}
-	if r.Error != "" {
-		fmt.Fprintln(w, r.Error)
-	}
-	if len(r.Critical) > 0 {
-		fmt.Fprintln(w, "\nCritical path (the steps that determined the total time)\nAT\tTOOK\tHOST\tWHAT")
-		for _, s := range r.Critical {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
-				plan.DisplayName(s.Step))
-			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
-				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), part.Resource)
-			}
-		}
-	}
-	if len(r.Slowest) > 0 {
-		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
-		for _, s := range r.Slowest {
-			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step), s.Resource)
-		}
-	}
-	return w.Flush()
-}
-
-// listedRun is an entry in the list of past runs.
-type listedRun struct {
-	ID string `json:"id"`
-	run.Report
-}
-
-// showRuns prints a table of past runs.
-func showRuns(out io.Writer, all []listedRun) error {
-	if len(all) == 0 {
-		_, err := fmt.Fprintln(out, "no runs yet")
-		return err
-	}
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "RUN\tWHAT\tOUTCOME\tHOSTS\tSTEPS\tFAILED\tTIME")
-	for _, r := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%s\n", r.ID, r.What, r.Outcome, r.Hosts, r.Done, r.Failed,
-			ui.Seconds(r.Elapsed))
-	}
-	return w.Flush()
 }

@@ -1,21 +1,19 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"slices"
-	"strings"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newStatus(deps dependencies) *cobra.Command {
@@ -80,7 +78,7 @@ more.`,
 				return err
 			}
 			w.Close()
-			return f.printResult(c, s, s.Healthy, func(out io.Writer) error { return showStatus(out, s) })
+			return f.printResult(c, s, s.Healthy, func(out io.Writer) error { return report.Status(out, s) })
 		},
 	}
 	f.addOutput(c, "o")
@@ -101,142 +99,21 @@ func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 	return nil
 }
 
-// showStatus prints a status as text. Problems come last, where users look first.
-func showStatus(out io.Writer, s status.Status) error {
-	for _, t := range statusTables(s) {
-		if err := t.write(out, t.rows); err != nil {
-			return err
-		}
-		fmt.Fprintln(out)
-	}
-	for _, line := range statusSummary(s) {
-		fmt.Fprintln(out, line)
-	}
-	if s.Capacity != nil && len(s.Capacity.Hints) > 0 {
-		fmt.Fprint(out, "\nHints:\n")
-		for _, hint := range s.Capacity.Hints {
-			if err := showFinding(out, s.Cluster, hint); err != nil {
-				return err
-			}
-		}
-	}
-	return showFindings(out, s)
-}
+// defaultInterval is the default pause between updates for --watch.
+const defaultInterval = 5 * time.Second
 
-// statusSummary returns the summary lines of a status, one for each topic.
-func statusSummary(s status.Status) []string {
-	list := []string{fmt.Sprintf("Etcd: %s.", s.Etcd.Text())}
-	if s.EtcdEvents != nil {
-		list = append(list, fmt.Sprintf("Etcd for events: %s.", s.EtcdEvents.Text()))
+// watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
+func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.Duration) error {
+	begin, show := func() {}, report.PrintStatuses(c.OutOrStdout(), output)
+	out, isFile := c.OutOrStdout().(*os.File)
+	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
+		begin, show = report.DrawStatuses(live, every)
+	} else {
+		w.view.Close() // the progress display would overwrite the output
 	}
-	list = append(list, fmt.Sprintf("Endpoint: %s.", endpointText(s.Endpoint)),
-		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
-		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
-			versionsText(s.Versions)))
-	if s.Backups != nil {
-		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
+	err := status.Watch(c.Context(), w.Session, every, begin, show)
+	if errors.Is(err, context.Canceled) {
+		return nil
 	}
-	// Show the capacity line only if it has something to report, to save a row in --watch.
-	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") {
-		list = append(list, fmt.Sprintf("Capacity: %s.", c.Text()))
-	}
-	return list
-}
-
-// showFindings prints problems and warnings with their fixes, or reports that the cluster is healthy.
-func showFindings(out io.Writer, s status.Status) error {
-	if len(s.Findings) == 0 {
-		_, err := fmt.Fprintf(out, "\n%s is healthy.\n", s.Cluster)
-		return err
-	}
-	titles := map[plan.Severity]string{plan.SeverityError: "Problems:", plan.SeverityWarning: "Warnings:"}
-	var last plan.Severity
-	for _, f := range s.Findings {
-		if f.Severity != last {
-			fmt.Fprintf(out, "\n%s\n", titles[f.Severity])
-			last = f.Severity
-		}
-		if err := showFinding(out, s.Cluster, f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// showFinding prints a finding about a host or the cluster, with its fix on the next line.
-func showFinding(out io.Writer, cluster string, f plan.Finding) error {
-	text := fmt.Sprintf("%s: %s", cmp.Or(f.Host, cluster), f.Message)
-	if f.Remedy != "" {
-		text += "\n" + f.Remedy
-	}
-	_, err := fmt.Fprintf(out, "  %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 	return err
-}
-
-func endpointText(e status.EndpointStatus) string {
-	text := fmt.Sprintf("%s, %s", e.Address, e.Kind)
-	if e.Public != "" {
-		text += " at " + e.Public
-	}
-	if len(e.Holders) > 0 {
-		text += ", held by " + strings.Join(e.Holders, " and ")
-	}
-	for _, part := range []struct {
-		list      []status.BalancerStatus
-		how, what string
-	}{{e.Paths, "is reachable at that address from", "host"}, {e.Balancers, "is reachable through", "load balancer"}} {
-		if len(part.list) == 0 {
-			continue
-		}
-		healthy, unknown := 0, 0
-		for _, b := range part.list {
-			switch b.State {
-			case status.Healthy:
-				healthy++
-			case status.Unknown:
-				unknown++
-			}
-		}
-		text += fmt.Sprintf("; an API server %s %d of %s", part.how, healthy, words.Count(len(part.list), part.what))
-		if unknown > 0 {
-			text += fmt.Sprintf(", %d unknown", unknown)
-		}
-	}
-	return text
-}
-
-// certificatesText returns the number of certificates and the earliest expiry date among the readable ones.
-func certificatesText(list []status.CertificateStatus) string {
-	if len(list) == 0 {
-		return "none found"
-	}
-	readable := slices.DeleteFunc(slices.Clone(list), func(c status.CertificateStatus) bool {
-		return c.Problem != ""
-	})
-	if len(readable) == 0 {
-		return fmt.Sprintf("none of %d can be read", len(list))
-	}
-	first := slices.MinFunc(readable, func(a, b status.CertificateStatus) int { return a.Until.Compare(b.Until) })
-	return fmt.Sprintf("%d; the first expires on %s (%s on %s)",
-		len(list), first.Until.Format(time.DateOnly), first.Path, first.Host)
-}
-
-// versionsText lists the Kubernetes versions in use. If there are several, it adds which components run each version.
-func versionsText(list []status.VersionStatus) string {
-	switch len(list) {
-	case 0:
-		return "unknown"
-	case 1:
-		return "Kubernetes " + list[0].Version
-	}
-	var all []string
-	for _, v := range list {
-		of := v.Of
-		const most = 3
-		if more := len(of) - most; more > 0 {
-			of = append(slices.Clone(of[:most]), fmt.Sprintf("%d more", more))
-		}
-		all = append(all, fmt.Sprintf("%s (%s)", v.Version, strings.Join(of, ", ")))
-	}
-	return "Kubernetes " + strings.Join(all, ", ")
 }

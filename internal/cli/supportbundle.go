@@ -1,29 +1,19 @@
 package cli
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"path"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
-	"github.com/kubewright/kubewright/internal/inspect/logs"
+	"github.com/kubewright/kubewright/internal/inspect/support"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -54,7 +44,7 @@ runs the same disk and network tests as "kubewright check".`,
 			}
 			defer w.Close()
 			dir := fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405"))
-			a := newArchive(dir, w.cluster.Passwords())
+			a := support.NewArchive(dir, w.cluster.Passwords())
 			if out == "" {
 				out = dir + ".tar.gz"
 			}
@@ -62,7 +52,7 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 			w.Close()
-			content, err := a.finish()
+			content, err := a.Finish()
 			if err != nil {
 				return err
 			}
@@ -70,16 +60,16 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 			if f.output == "json" {
-				return writeJSON(c.OutOrStdout(), struct {
+				return report.JSON(c.OutOrStdout(), struct {
 					File    string `json:"file"`
 					Bytes   int    `json:"bytes"`
 					Files   int    `json:"files"`
 					Removed int    `json:"removed"`
-				}{out, len(content), a.files, a.removed})
+				}{out, len(content), a.Files, a.Removed})
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(),
 				"Wrote %s (%s, %d files, %s redacted). Review it before you share it.\n",
-				out, size(int64(len(content))), a.files, words.Count(a.removed, "possible secret"))
+				out, ui.Bytes(int64(len(content))), a.Files, words.Count(a.Removed, "possible secret"))
 			return err
 		},
 	}
@@ -88,30 +78,27 @@ runs the same disk and network tests as "kubewright check".`,
 	return c
 }
 
-// runsKept is the number of recent runs to include in a support bundle.
-const runsKept = 5
-
 // gather adds all available diagnostics to the archive.
-func gather(ctx context.Context, a *archive, w *clusterSession, in input) error {
-	a.addConfiguration("cluster.yaml", in.content)
+func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input) error {
+	a.AddConfiguration("cluster.yaml", in.content)
 	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noBundle)
 	if err != nil {
 		return err
 	}
-	a.addJSON("diagnosis.json", d)
+	a.AddJSON("diagnosis.json", d)
 	addText := func(name string, show func(io.Writer) error) {
-		a.addText(name, func(out io.Writer) error { return writePrintable(out, show) })
+		a.AddText(name, func(out io.Writer) error { return report.Printable(out, show) })
 	}
-	addText("doctor.txt", func(out io.Writer) error { return showDiagnosis(out, d) })
-	addText("status.txt", func(out io.Writer) error { return showStatus(out, d.Status) })
-	addText("check.txt", func(out io.Writer) error { return showChecks(out, d.Checks) })
+	addText("doctor.txt", func(out io.Writer) error { return report.Diagnosis(out, d) })
+	addText("status.txt", func(out io.Writer) error { return report.Status(out, d.Status) })
+	addText("check.txt", func(out io.Writer) error { return report.Checks(out, d.Checks) })
 	if d.Plan != nil {
 		addText("plan.txt", func(out io.Writer) error { return d.Plan.Text(out, plan.TextOptions{Notes: true}) })
 	}
 	hosts, _ := w.Facts()
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		words.Count(len(hosts), "host"))})
-	a.addHosts(ctx, w.Session, w.cluster.Hosts)
+	a.AddHosts(ctx, w.Session, w.cluster.Hosts)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -119,160 +106,5 @@ func gather(ctx context.Context, a *archive, w *clusterSession, in input) error 
 	if err != nil {
 		return err
 	}
-	return a.addRuns(dir, w.cluster.Name)
-}
-
-const (
-	// logTimeout limits the time for collecting the logs of one host.
-	logTimeout = time.Minute
-	// logConcurrency limits how many hosts are queried in parallel, because all logs are held in memory.
-	logConcurrency = 16
-)
-
-// archiveFile is a file in a support bundle.
-type archiveFile struct {
-	name    string
-	content []byte
-}
-
-// addHosts adds the facts and logs of each host. For hosts and logs that cannot be read, it adds the error instead.
-func (a *archive) addHosts(ctx context.Context, s *engine.Session, all []v1alpha1.Host) {
-	hosts, missing := s.Facts()
-	logs := make([][]archiveFile, len(all))
-	var gathering errgroup.Group
-	gathering.SetLimit(logConcurrency)
-	for i, h := range all {
-		if _, answered := hosts[h.Name]; answered {
-			gathering.Go(func() error {
-				logs[i] = collectLogs(ctx, s, h.Name)
-				return nil
-			})
-		}
-	}
-	_ = gathering.Wait() // errors are recorded in the archive
-	for i, h := range all {
-		dir := path.Join("hosts", h.Name)
-		facts, answered := hosts[h.Name]
-		if !answered {
-			a.add(dir+"/missing.txt", []byte(missing[h.Name]))
-			continue
-		}
-		a.addJSON(dir+"/facts.json", facts)
-		for _, l := range logs[i] {
-			a.add(path.Join(dir, "logs", l.name), l.content)
-		}
-	}
-}
-
-// collectLogs returns the logs of a host's components. If they cannot be read, it returns a file that contains the
-// error.
-func collectLogs(ctx context.Context, s *engine.Session, host string) []archiveFile {
-	limited, cancel := context.WithTimeout(ctx, logTimeout)
-	defer cancel()
-	all, err := logs.ReadAll(limited, s, host)
-	if err != nil {
-		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
-	}
-	var list []archiveFile
-	for _, l := range all {
-		text := "-- " + l.Source + "\n" + strings.Join(l.Lines, "\n") + "\n"
-		if l.Problem != "" {
-			text += "-- cannot read this log: " + l.Problem + "\n"
-		}
-		list = append(list, archiveFile{filepath.Base(l.Name) + ".log", []byte(text)})
-	}
-	return list
-}
-
-// addRuns adds the most recent runs on a cluster from the run records in dir.
-func (a *archive) addRuns(dir, cluster string) error {
-	ids, err := run.Runs(dir)
-	if err != nil {
-		return err
-	}
-	kept := 0
-	for _, id := range ids {
-		if kept == runsKept {
-			break
-		}
-		events, err := run.ReadRun(dir, id)
-		if err != nil || !strings.HasSuffix(run.MakeReport(events).What, " "+cluster) {
-			continue
-		}
-		var lines bytes.Buffer
-		e := json.NewEncoder(&lines)
-		for _, v := range events {
-			if err := e.Encode(v); err != nil {
-				return err
-			}
-		}
-		a.add("runs/"+id+".jsonl", lines.Bytes())
-		kept++
-	}
-	return nil
-}
-
-// archive builds a support bundle in memory. It redacts all content that is added.
-type archive struct {
-	dir     string // top-level directory in the archive
-	files   int    // number of files
-	removed int    // number of redactions
-	// passwords lists the known passwords, which are redacted wherever they occur in the archive.
-	passwords []string
-
-	content bytes.Buffer
-	zip     *gzip.Writer
-	tar     *tar.Writer
-	made    time.Time
-	err     error // err joins all errors that occurred while building the archive.
-}
-
-// newArchive returns an empty archive whose files are in dir. The passwords are redacted wherever they occur.
-func newArchive(dir string, passwords []string) *archive {
-	a := &archive{dir: dir, passwords: passwords, made: time.Now()}
-	a.zip = gzip.NewWriter(&a.content)
-	a.tar = tar.NewWriter(a.zip)
-	return a
-}
-
-// add redacts a file and adds it.
-func (a *archive) add(name string, content []byte) {
-	content, n := redact(content, a.passwords...)
-	a.removed += n
-	a.files++
-	err := a.tar.WriteHeader(&tar.Header{Name: path.Join(a.dir, name), Mode: 0o600, Size: int64(len(content)),
-		ModTime: a.made, Typeflag: tar.TypeReg})
-	if err == nil {
-		_, err = a.tar.Write(content)
-	}
-	a.err = errors.Join(a.err, err)
-}
-
-// addConfiguration adds a cluster file, with the values masked that may be secret.
-func (a *archive) addConfiguration(name string, content []byte) {
-	content, n := maskConfiguration(content)
-	a.removed += n
-	a.add(name, content)
-}
-
-// addJSON adds a value as indented JSON.
-func (a *archive) addJSON(name string, v any) {
-	b, err := json.MarshalIndent(v, "", "  ")
-	a.err = errors.Join(a.err, err)
-	a.add(name, append(b, '\n'))
-}
-
-// addText adds the text that a callback writes.
-func (a *archive) addText(name string, write func(io.Writer) error) {
-	var b bytes.Buffer
-	a.err = errors.Join(a.err, write(&b))
-	a.add(name, b.Bytes())
-}
-
-// finish returns the compressed archive, or the errors that occurred while building it.
-func (a *archive) finish() ([]byte, error) {
-	if err := errors.Join(a.err, a.tar.Close(), a.zip.Close()); err != nil {
-		return nil, err
-	}
-	return a.content.Bytes(), nil
+	return a.AddRuns(dir, w.cluster.Name)
 }

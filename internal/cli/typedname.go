@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/ui/prompt"
 )
 
 // nameConfirmation confirms a destructive operation with the cluster name. Users type the name at a prompt, and scripts
@@ -26,7 +27,7 @@ func (n nameConfirmation) check(c *cobra.Command, output string) error {
 		return nil
 	}
 	if !consoleOf(c).Interactive() || output == "json" {
-		return cmdline.Usagef("%w: pass --yes and --cluster NAME", errNonInteractive)
+		return cmdline.Usagef("%w: pass --yes and --cluster NAME", prompt.ErrNonInteractive)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -52,7 +53,7 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 				if complete {
 					answer["cluster"] = cluster
 				}
-				if err := writeJSON(c.OutOrStdout(), answer); err != nil {
+				if err := report.JSON(c.OutOrStdout(), answer); err != nil {
 					return err
 				}
 				if len(problems) > 0 {

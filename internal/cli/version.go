@@ -1,30 +1,15 @@
 package cli
 
 import (
-	"fmt"
-	"io"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
-
-// programVersion is the output of the version command.
-type programVersion struct {
-	// Version is the module version, such as "v1.2.3". It is a pseudo-version for a build from an untagged commit, and
-	// "(devel)" for a build without version control information.
-	Version string `json:"version"`
-	// Commit is the Git revision. It ends in "+dirty" if the build had uncommitted changes.
-	Commit   string `json:"commit,omitempty"`
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
-	// Kubernetes lists the versions that the program can build bundles for, newest first.
-	Kubernetes []string `json:"kubernetes"`
-}
 
 func newVersion() *cobra.Command {
 	output := ""
@@ -47,9 +32,9 @@ func newVersion() *cobra.Command {
 				v.Kubernetes = append(v.Kubernetes, r.Kubernetes)
 			}
 			if output == "json" {
-				return writeJSON(c.OutOrStdout(), v)
+				return report.JSON(c.OutOrStdout(), v)
 			}
-			return v.show(c.OutOrStdout())
+			return v.Show(c.OutOrStdout())
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
@@ -57,8 +42,8 @@ func newVersion() *cobra.Command {
 }
 
 // versionFromBuildInfo extracts the version information that the Go toolchain embedded in the binary.
-func versionFromBuildInfo(info *debug.BuildInfo, ok bool) programVersion {
-	v := programVersion{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func versionFromBuildInfo(info *debug.BuildInfo, ok bool) report.Version {
+	v := report.Version{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if !ok {
 		return v
 	}
@@ -78,15 +63,4 @@ func versionFromBuildInfo(info *debug.BuildInfo, ok bool) programVersion {
 		v.Commit += dirty
 	}
 	return v
-}
-
-// show prints the version as text.
-func (v programVersion) show(w io.Writer) error {
-	commit := v.Commit
-	if commit == "" {
-		commit = "unknown"
-	}
-	_, err := fmt.Fprintf(w, "kubewright  %s\ncommit      %s\nplatform    %s, %s\nbundles of  Kubernetes %s\n",
-		v.Version, commit, v.Platform, v.Go, strings.Join(v.Kubernetes, ", "))
-	return err
 }

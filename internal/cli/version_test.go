@@ -26,7 +26,7 @@ func TestVersion(t *testing.T) {
 		v := versionFromBuildInfo(c.info, c.info != nil)
 		v.Kubernetes = []string{"v1.37.3", "v1.36.8"}
 		var text bytes.Buffer
-		if err := v.show(&text); err != nil {
+		if err := v.Show(&text); err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range []string{"kubewright  " + c.number + "\n", "commit      " + c.built + "\n",

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestExitCodes(t *testing.T) {
+	for args, want := range map[string]int{
+		"machines --help":             0,
+		"bogus":                       exitUsage,
+		"machines up --bogus":         exitUsage,
+		"machines list --output yaml": exitUsage,
+		"machines list --set Alice":   exitUsage,
+		"machines kill":               exitUsage,
+		"machines kill m1 --all":      exitUsage,
+		"machines cut":                exitUsage,
+		"machines limit m1 fast":      exitUsage,
+		"machines list --output":      exitUsage,
+	} {
+		if got := Main(strings.Fields(args), nil, ""); got != want {
+			t.Errorf("kubewright %s exits with %d, want %d", args, got, want)
+		}
+	}
+}
+
+// Every visible subcommand has a short description and an example.
+func TestHelpIsComplete(t *testing.T) {
+	root := newRoot(dependencies{})
+	for _, parent := range root.Commands() {
+		for _, c := range parent.Commands() {
+			if c.Hidden {
+				continue
+			}
+			if c.Short == "" || c.Example == "" {
+				t.Errorf("%s has no short help or no example", c.CommandPath())
+			}
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+// clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
+type clusterFlags struct {
+	deps dependencies
+
+	kubernetes, store, output, sudoCommand string
+	// upgradeTo is the Kubernetes version to preview an upgrade to. It overrides the cluster file.
+	upgradeTo         string
+	acceptNewHostKeys bool
+	lockTimeout       time.Duration
+	force             bool // force allows destructive changes that would otherwise be refused.
+	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
+	changes bool
+	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
+	lockFirst      bool
+	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
+	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
+	onlyHost string
+	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.
+	onlyControlPlanes bool
+}
+
+// add registers the bundle, output and connection flags on a command. The shorthand argument is the short form of
+// --output.
+func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
+	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
+		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
+	c.Flags().StringVar(&f.store, "store", defaultStore(), "bundle store directory")
+	f.addOutput(c, shorthand)
+	f.addHosts(c)
+}
+
+// addOutput adds --output, with the given short form.
+func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
+	c.Flags().StringVarP(&f.output, "output", shorthand, "text", "output format: text or json")
+}
+
+// addHosts adds the flags for connecting to hosts. A command that calls only addHosts, and not clusterFlags.add, has no
+// --store flag and runs without a bundle.
+func (f *clusterFlags) addHosts(c *cobra.Command) {
+	f.addAccept(c)
+	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
+		"shell command that prints the sudo password for $KUBEWRIGHT_HOST (default: prompt)")
+}
+
+// addAccept adds --accept-new-host-keys.
+func (f *clusterFlags) addAccept(c *cobra.Command) {
+	c.Flags().BoolVar(&f.acceptNewHostKeys, "accept-new-host-keys", false,
+		"trust unknown host keys; changed keys are still refused")
+}
+
+// addLockTimeout adds --lock-timeout, and marks the command as one that changes hosts.
+func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
+	f.changes = true
+	c.Flags().DurationVar(&f.lockTimeout, "lock-timeout", 10*time.Minute,
+		"how long to wait for another run to finish; 0 waits forever")
+}
+
+// printResult prints the result of a command as JSON, or as text through a callback. If the result is unhealthy, the
+// command exits with 1 and no further message, because the output already describes the problem.
+func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, show func(io.Writer) error) error {
+	var err error
+	if f.output == "json" {
+		err = report.JSON(c.OutOrStdout(), result)
+	} else {
+		err = report.Printable(c.OutOrStdout(), show)
+	}
+	if err == nil && !healthy {
+		err = cmdline.ExitError{Code: exitFailed}
+	}
+	return err
+}

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// clusterFile is the default name of the cluster file.
+const clusterFile = "cluster.yaml"
+
+// input is a cluster file, or a saved plan that contains one.
+type input struct {
+	name    string // name is the file name shown in messages.
+	dir     string // base directory for relative paths in the file
+	content []byte
+	saved   *plan.Saved
+}
+
+// readInput reads the cluster file named on the command line, or cluster.yaml. If the plans argument is true, the file
+// may also be a saved plan.
+func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
+	in := input{name: clusterFile}
+	if len(args) > 0 {
+		in.name = args[0]
+	}
+	var err error
+	if in.content, err = readFile(c, in.name); err != nil {
+		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
+			return in, cmdline.Usagef(
+				"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"", clusterFile)
+		}
+		return in, cmdline.Usage(err)
+	}
+	path, err := filepath.Abs(in.name)
+	if err != nil {
+		return in, err
+	}
+	in.dir = filepath.Dir(path)
+	saved, ok, err := plan.ParseSaved(in.content)
+	switch {
+	case err != nil:
+		return in, cmdline.Usagef("%s: %w", in.name, err)
+	case ok && !plans:
+		return in, cmdline.Usagef("%s is a saved plan; this command needs a cluster file", in.name)
+	case ok:
+		in.saved, in.content, in.dir = &saved, saved.Content, filepath.Dir(saved.File)
+	}
+	return in, nil
+}
+
+// readFile reads a file, or standard input for -.
+func readFile(c *cobra.Command, name string) ([]byte, error) {
+	if name == "-" {
+		return io.ReadAll(c.InOrStdin())
+	}
+	return os.ReadFile(name)
+}

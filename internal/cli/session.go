@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/prompt"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// clusterSession holds a command's connections to the hosts of a cluster, together with its bundle and its output.
+type clusterSession struct {
+	*engine.Session
+	cluster *cluster.Cluster
+	// apply is the operation that makes the cluster match the file.
+	apply  operation.Apply
+	bundle *bundle.Bundle // bundle is nil if the command needs no bundle.
+	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
+	noBundle string
+	saved    plan.Saved // metadata to store with a saved plan
+	view     ui.View
+	runID    string
+
+	events event.Sink
+	close  []func()
+}
+
+// open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. The doing
+// argument, such as "apply", describes the command in the run history and in the locks on the hosts.
+func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *clusterSession, err error) {
+	if err := cmdline.CheckOutput(cmp.Or(f.output, "text")); err != nil {
+		return nil, err
+	}
+	ctx := c.Context()
+	name := in.name
+	if in.saved != nil {
+		name = in.saved.File
+	}
+	spec, warnings, err := v1alpha1.ParseWithWarnings(name, in.content)
+	if f.store != "" { // Only commands that compute a plan print warnings about the cluster file.
+		warn(c, warnings)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
+	begun := &clusterSession{}
+	w = begun
+	defer func() {
+		if err != nil {
+			if begun.events != nil {
+				begun.end(err)
+			}
+			begun.Close()
+		}
+	}()
+	if w.cluster, err = cluster.Load(ctx, spec, in.dir); err != nil {
+		return nil, cmdline.Usagef("%s: %w", name, err)
+	}
+	if f.onlyHost != "" {
+		if err := w.limit(f.onlyHost, f.onlyControlPlanes); err != nil {
+			return nil, err
+		}
+	} else if f.onlyControlPlanes {
+		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
+	}
+	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force}
+	w.apply.File = in.content
+	if f.store != "" {
+		err := f.openBundle(ctx, w, in, &o)
+		if err != nil && (!f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil) {
+			return nil, err
+		} else if err != nil {
+			w.noBundle = err.Error()
+		}
+	}
+	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
+		return nil, err
+	}
+	if f.changes && f.output == "json" {
+		w.view = ui.New(c.OutOrStdout(), true)
+	} else { // progress goes to standard error, and the result to standard output
+		w.view = ui.New(c.ErrOrStderr(), false)
+	}
+	w.close = append(w.close, w.view.Close)
+	w.events, o.Run.Waits = w.view.Event, w.view.Waits
+	if f.changes {
+		dir, err := runsDir()
+		if err != nil {
+			return nil, err
+		}
+		journal, err := run.NewJournal(dir, w.runID)
+		if err != nil {
+			return nil, err
+		}
+		w.close = append(w.close, func() {
+			if err := journal.Close(); err != nil {
+				fmt.Fprintln(c.ErrOrStderr(), "Warning: the run record is incomplete:", err)
+			}
+		})
+		w.events = func(v event.Event) {
+			journal.Record(v)
+			w.view.Event(v)
+		}
+	}
+	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
+	binary, err := f.deps.openAgent()
+	if err != nil {
+		return nil, err
+	}
+	w.close = append(w.close, func() { _ = binary.Close() })
+	asking := prompt.New(consoleOf(c), w.view)
+	dialer, err := asking.Dialer(c.Context(), in.dir, f.acceptNewHostKeys,
+		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
+	if err != nil {
+		return nil, err
+	}
+	w.close = append(w.close, dialer.Close)
+	me, from := "somebody", "an unknown workstation"
+	if u, err := user.Current(); err == nil {
+		me = u.Username
+	}
+	if name, err := os.Hostname(); err == nil {
+		from = name
+	}
+	o.Connect, o.Events = fleet.OverSSH(dialer, binary, asking.Sudo(f.sudoCommand)), w.events
+	if f.deps.connect != nil {
+		o.Connect = f.deps.connect
+	}
+	o.Holder = agent.Holder{Run: w.runID, Who: me, From: from, Since: time.Now(), Doing: doing + " " + w.cluster.Name}
+	w.Session, err = engine.Open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	w.close = append(w.close, w.Session.Close)
+	return w, nil
+}
+
+// limit restricts the session to one host and, optionally, the control plane nodes.
+func (w *clusterSession) limit(host string, planes bool) error {
+	if w.cluster.Host(host) == nil {
+		var names []string
+		for _, h := range w.cluster.Hosts {
+			names = append(names, h.Name)
+		}
+		return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
+	}
+	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
+		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))
+	}))
+	return nil
+}
+
+// limitTo restricts the session to the given hosts.
+func (w *clusterSession) limitTo(hosts []v1alpha1.Host) {
+	spec := *w.cluster.Cluster
+	spec.Hosts = hosts
+	limited := *w.cluster
+	limited.Cluster = &spec
+	w.cluster = &limited
+}
+
+func (w *clusterSession) event(v event.Event) {
+	v.Time = time.Now()
+	w.events(v)
+}
+
+// end emits the events that record the outcome of the run.
+func (w *clusterSession) end(err error) {
+	switch {
+	case errors.Is(err, engine.ErrDeclined):
+		w.event(event.Event{Kind: event.RunDeclined})
+	case errors.Is(err, context.Canceled): // The user interrupted the command before the run started.
+		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
+	}
+	v := event.Event{Kind: event.RunDone}
+	if err != nil {
+		v.Error = err.Error()
+	}
+	w.event(v)
+}
+
+// Close releases the session's resources in reverse order of acquisition. It can be called more than once.
+func (w *clusterSession) Close() {
+	for i := len(w.close) - 1; i >= 0; i-- {
+		w.close[i]()
+	}
+	w.close = nil
+}

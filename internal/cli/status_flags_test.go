@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWatchFlags(t *testing.T) {
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"--interval", "10s"}, "requires --watch"},
+		{[]string{"--watch", "--interval", "999ms"}, "at least 1s"},
+		{[]string{"--watch", "--interval", "1s", "none.yaml"}, "none.yaml"},
+		{[]string{"-w", "none.yaml"}, "none.yaml"},
+	} {
+		cmd := newStatus(dependencies{})
+		cmd.SetArgs(c.args)
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {
+			t.Errorf("%q: got %v, want an error containing %q", c.args, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package support
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// runsKept is the number of recent runs to include in a support bundle.
+const runsKept = 5
+
+// AddRuns adds the most recent runs on a cluster from the run records in dir.
+func (a *Archive) AddRuns(dir, cluster string) error {
+	ids, err := run.Runs(dir)
+	if err != nil {
+		return err
+	}
+	kept := 0
+	for _, id := range ids {
+		if kept == runsKept {
+			break
+		}
+		events, err := run.ReadRun(dir, id)
+		if err != nil || !strings.HasSuffix(run.MakeReport(events).What, " "+cluster) {
+			continue
+		}
+		var lines bytes.Buffer
+		e := json.NewEncoder(&lines)
+		for _, v := range events {
+			if err := e.Encode(v); err != nil {
+				return err
+			}
+		}
+		a.add("runs/"+id+".jsonl", lines.Bytes())
+		kept++
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package prompt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/client/ssh"
+)
+
+// passwordFrom runs the shell command given with a flag, and returns its output as a password.
+func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = a.console.Err
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s failed: %w", flag, err)
+	}
+	return out[:len(bytes.TrimRight(out, "\r\n"))], nil
+}
+
+// Passwords returns a function that supplies SSH login passwords from the given shell command or, if there is no
+// command, from a prompt.
+func (a *prompter) Passwords(command string) ssh.Passwords {
+	if a.console.Interactive() && command == "" {
+		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
+	}
+	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {
+		if command == "" {
+			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", of.User, of.Host, ErrNonInteractive)
+		}
+		password, err := a.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+of.Host,
+			"KUBEWRIGHT_USER="+of.User)
+		if err != nil {
+			return err
+		}
+		if len(password) == 0 {
+			return fmt.Errorf("--password-command printed nothing for %s@%s", of.User, of.Host)
+		}
+		return try(password)
+	}
+}
+
+// typedPasswords prompts for SSH passwords. A password is tried on other hosts only after one host has accepted it, so
+// that a typo does not lock an account.
+type typedPasswords struct {
+	ask func(ctx context.Context, prompt string) ([]byte, error)
+
+	mu     sync.Mutex // mu is held from the password prompt until the host accepts or rejects the password.
+	worked map[ssh.Account][]byte
+}
+
+func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]byte) error) error {
+	shared := of
+	if !of.Bastion { // a bastion's password is not shared with other hosts
+		shared.Host = ""
+	}
+	var err error
+	p.mu.Lock()
+	if known := p.worked[shared]; known != nil {
+		p.mu.Unlock()
+		if err = try(known); !errors.Is(err, ssh.ErrWrongPassword) {
+			return err
+		}
+		p.mu.Lock()
+	}
+	defer p.mu.Unlock()
+	for range 3 {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		prompt := fmt.Sprintf("Password for %s@%s (Enter to skip): ", of.User, of.Host)
+		if err != nil {
+			prompt = "Refused. " + prompt
+		}
+		var password []byte
+		if password, err = p.ask(ctx, prompt); err != nil {
+			return err
+		}
+		if len(password) == 0 {
+			return fmt.Errorf("no password was given for %s@%s", of.User, of.Host)
+		}
+		if err = try(password); err == nil {
+			p.worked[shared] = password
+		}
+		if !errors.Is(err, ssh.ErrWrongPassword) {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,82 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/pull"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// Built prints the build time of each rebuilt component, followed by a summary. It appends storeFlag to the
+// command that it suggests.
+func Built(w io.Writer, r *build.Result, elapsed time.Duration, storeFlag string) error {
+	built := slices.DeleteFunc(slices.Clone(r.Built), func(b build.Built) bool { return b.Unchanged })
+	slices.SortFunc(built, func(a, b build.Built) int { return int(b.Elapsed - a.Elapsed) })
+	if len(built) > 0 {
+		t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+		fmt.Fprintln(t, "BUILT\tTIME")
+		for _, b := range built {
+			fmt.Fprintf(t, "%s\t%s\n", b.Name, round(b.Elapsed))
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintf(w, "Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+
+		"To list its contents, run: kubewright bundle show %s%s\n",
+		r.Bundle.Name(), len(r.Bundle.Parts), ui.Bytes(r.Bundle.Size), len(built), len(r.Built), round(elapsed),
+		r.Bundle.Kubernetes, storeFlag)
+	return err
+}
+
+func round(d time.Duration) time.Duration {
+	if d < 10*time.Second {
+		return d.Round(100 * time.Millisecond)
+	}
+	return d.Round(time.Second)
+}
+
+// BuildProgress returns a callback that shows build progress on the status line.
+func BuildProgress(line *statusLine) func(build.Progress) {
+	return func(p build.Progress) {
+		where := fmt.Sprintf("[%*d/%d] %s: ", len(fmt.Sprint(p.Total)), p.Number, p.Total, p.Component)
+		switch {
+		case p.Unchanged:
+			line.print(where + "unchanged")
+		case p.Done:
+			line.print(where + "built in " + round(p.Elapsed).String())
+		default:
+			start := time.Now().Add(-p.Elapsed)
+			line.Set(func() string {
+				return fmt.Sprintf("%s%s, %s", where, p.Step, time.Since(start).Round(time.Second))
+			})
+		}
+	}
+}
+
+// Pulled prints how the parts of a pulled bundle were verified, followed by a summary.
+func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
+	showVerified(w, r.Bundle)
+	if r.Replaced != "" {
+		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
+			"this restarts in a running cluster.\n", r.Replaced)
+	}
+	_, err := fmt.Fprintf(w, "\nKubernetes %s: %d parts, %s, %s downloaded, in %s\n", r.Bundle.Name(),
+		len(r.Bundle.Parts), ui.Bytes(r.Bundle.Size), ui.Bytes(r.Downloaded), round(elapsed))
+	return err
+}
+
+// PullProgress returns a callback that shows download progress on the status line.
+func PullProgress(line *statusLine) func(pull.Status) {
+	return func(s pull.Status) {
+		line.Set(func() string { return "downloaded " + ui.Bytes(s.Received()) })
+		if s.Finished != "" {
+			line.print(fmt.Sprintf("[%2d/%d] %s", s.Done, s.Total, s.Finished))
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Certificates prints the keys of a cluster, its certificates and their problems.
+func Certificates(out io.Writer, list status.CertificateList) error {
+	_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
+	return err
+}
+
+func keyTable(list status.CertificateList) string {
+	if list.NoKeys != "" {
+		return paragraph("Cannot read the key status: " + list.NoKeys)
+	}
+	const row = "%-16s  %-10v  %s\n"
+	text := fmt.Sprintf(row, "KEY", "GENERATION", "STAGE")
+	for _, k := range list.Keys {
+		stage := string(k.Stage)
+		switch {
+		case k.Generation == 0:
+			continue
+		case k.Stage != rotation.Done:
+			stage += " (rotation in progress)"
+		case k.Bridged:
+			stage += " (cross-signed by an earlier CA)"
+		}
+		text += fmt.Sprintf(row, k.Name, k.Generation, stage)
+	}
+	return text
+}
+
+// certificateRow is a table row for certificates with the same issuer and purpose. It embeds the certificate that
+// expires first.
+type certificateRow struct {
+	status.ListedCertificate
+	hosts map[string]bool
+}
+
+// certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first.
+func certificateRows(all []status.ListedCertificate) []certificateRow {
+	rows := map[[5]string]certificateRow{}
+	for _, c := range all {
+		if c.Problem != "" {
+			continue
+		}
+		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
+		if c.CA {
+			key[2], key[4] = "ca", c.Name+c.KeyID
+		}
+		row, known := rows[key]
+		if !known {
+			row.hosts = map[string]bool{}
+		}
+		if !known || c.Until.Before(row.Until) {
+			row.ListedCertificate = c
+		}
+		row.hosts[c.Host] = true
+		rows[key] = row
+	}
+	var list []certificateRow
+	for _, key := range slices.SortedFunc(maps.Keys(rows),
+		func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }) {
+		list = append(list, rows[key])
+	}
+	return list
+}
+
+// certificateName returns a short name for a certificate file, such as "etcd/peer", "admin.conf" or "kubelet-client".
+func certificateName(file string) string {
+	if name, ok := strings.CutPrefix(file, credential.PKIDir+"/"); ok {
+		return strings.TrimSuffix(name, ".crt")
+	}
+	return strings.TrimSuffix(path.Base(file), "-current.pem")
+}
+
+func certificateTable(list status.CertificateList) string {
+	const row = "%-32s  %5v  %-10s  %-11s  %s\n"
+	var b strings.Builder
+	last := ""
+	for i, r := range certificateRows(list.Certificates) {
+		if i == 0 {
+			fmt.Fprintf(&b, "\n"+row, "CERTIFICATE", "HOSTS", "EXPIRES", "USED BY", "RENEWED BY")
+		}
+		if signer := "Signed by " + ui.Cut(r.Issuer, 54) + keyHint(r.IssuerKeyID) + ":\n"; signer != last {
+			b.WriteString(signer)
+			last = signer
+		}
+		name := certificateName(r.Path)
+		// Add the key ID to an intermediate CA, which also appears in the table as an issuer.
+		if r.CA && r.KeyID != r.IssuerKeyID {
+			name += keyHint(r.KeyID)
+		}
+		fmt.Fprintf(&b, row, "  "+ui.Cut(name, 30), len(r.hosts), r.Until.Format(time.DateOnly), orDash(r.UsedBy),
+			r.RenewedBy)
+	}
+	return b.String()
+}
+
+// keyHint returns a short key ID that distinguishes CAs with the same name.
+func keyHint(id string) string {
+	if id == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (key %.8s)", id)
+}
+
+// maxHosts is the number of hosts that are named for each problem with certificates.
+const maxHosts = 20
+
+// certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
+func certificateProblems(list status.CertificateList) string {
+	on := map[string][]string{}
+	for _, c := range list.Certificates {
+		var problem string
+		switch {
+		case c.State != status.Healthy:
+			problem = "Error: " + c.Path + ": " + cmp.Or(c.Problem, "expired")
+		case c.Near:
+			problem = "Warning: " + c.Path + ": expires soon"
+		default:
+			continue
+		}
+		on[problem] = append(on[problem], c.Host)
+	}
+	text := ""
+	for _, problem := range slices.Sorted(maps.Keys(on)) {
+		text += paragraph(problem + ", on " + words.List(slices.Compact(on[problem]), maxHosts))
+	}
+	// Limit the number of unreachable hosts whose error is shown. The errors contain addresses, so they cannot be
+	// merged.
+	const reasons = 5
+	unknown := slices.Sorted(maps.Keys(list.Unknown))
+	for _, host := range unknown[:min(reasons, len(unknown))] {
+		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])
+	}
+	if len(unknown) > reasons {
+		text += paragraph("Error: also cannot read the certificates of " + words.List(unknown[reasons:], maxHosts))
+	}
+	if text == "" {
+		return ""
+	}
+	return "\n" + text + "Run \"kubewright status\" for suggested fixes.\n"
+}
+
+// paragraph wraps text at 80 columns and indents the continuation lines.
+func paragraph(text string) string {
+	return strings.ReplaceAll(ui.Reflow(text, 78), "\n", "\n  ") + "\n"
+}

@@ -1,0 +1,49 @@
+package report
+
+import (
+	"io"
+	"os"
+
+	"golang.org/x/term"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// shownLines is the number of diff lines shown for each changed file, unless --full is set.
+const shownLines = 12
+
+// PlanJSON returns a plan in the form used for JSON output. It adds a "blocks" field to each problem, which other
+// findings do not have.
+func PlanJSON(p *plan.Plan) any {
+	type problem struct {
+		plan.Finding
+		Blocks bool `json:"blocks"`
+	}
+	var problems []problem
+	for _, f := range p.Problems {
+		problems = append(problems, problem{f, f.Blocks})
+	}
+	return struct {
+		*plan.Plan
+		Problems []problem   `json:"problems,omitempty"`
+		Counts   plan.Counts `json:"counts"`
+		Digest   string      `json:"digest"`
+	}{p, problems, p.Counts(), p.Digest()}
+}
+
+// Plan prints a plan as text. If full is true, it includes complete file diffs and all notes.
+func Plan(out io.Writer, p *plan.Plan, full bool) error {
+	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
+	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
+	if full {
+		o.Lines, o.Notes = 0, true
+	}
+	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		o.Color = os.Getenv("NO_COLOR") == ""
+		// A serial console reports no size.
+		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
+			o.Columns, o.Rows = width, height
+		}
+	}
+	return p.Text(out, o)
+}

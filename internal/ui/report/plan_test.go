@@ -1,0 +1,56 @@
+package report
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// "plan --output json" keeps its released format: the same fields, values and omissions.
+func TestPlanJSON(t *testing.T) {
+	unit, file := resource.ID{Kind: "unit", Name: "a.service"}, resource.ID{Kind: "file", Name: "/etc/a"}
+	id := plan.StepID{Host: "m1", Name: "a"}
+	lost := plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Correct the file", Blocks: true, Loss: "all on them"}
+	p := &plan.Plan{
+		Steps: []plan.StepChange{{
+			Step: plan.Step{StepID: id}, ID: id,
+			Changes: []plan.ResourceChange{{Resource: file, Action: plan.Update,
+				Changes: []resource.Change{{What: "mode"}}}},
+			Unhealthy: []plan.Remark{{Resource: unit, Text: "it is inactive"}},
+			Unknown:   []plan.Remark{{Resource: file, Text: "input/output error"}},
+			Blocked:   []plan.Remark{{Resource: file, Text: "it is a directory"}},
+			Notes:     []plan.Remark{{Resource: file, Text: "it is old"}},
+		}},
+		Problems: []plan.Finding{
+			lost, lost.Override(),
+			{Kind: plan.KindClock, Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
+			{Host: "m1", Message: "it leaves", Careful: true},
+			{Host: "m1", Message: "its kernel is old", Remedy: "Take a newer one"},
+			{Message: "a note"},
+		},
+		Missing: map[string]string{"m2": "no route to host"}, Hosts: []string{"m1", "m2"},
+	}
+	got, err := json.MarshalIndent(PlanJSON(p), "", "  ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden := filepath.Join("testdata", "plan.json")
+	if *update {
+		if err := os.WriteFile(golden, append(got, '\n'), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	released, err := os.ReadFile(golden)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var is, want any // compare decoded values, to ignore field order
+	if json.Unmarshal(got, &is) != nil || json.Unmarshal(released, &want) != nil || !reflect.DeepEqual(is, want) {
+		t.Errorf("%s differs from what is printed now:\n%s", golden, got)
+	}
+}

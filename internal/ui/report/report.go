@@ -1,0 +1,26 @@
+package report
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// Printable prints the text that a callback writes, without the control characters that a host may have sent.
+func Printable(out io.Writer, show func(io.Writer) error) error {
+	var text bytes.Buffer
+	if err := show(&text); err != nil {
+		return err
+	}
+	_, err := io.WriteString(out, ui.Printable(text.String()))
+	return err
+}
+
+// JSON prints a value as indented JSON.
+func JSON(w io.Writer, value any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(value)
+}

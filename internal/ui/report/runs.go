@@ -1,0 +1,67 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"text/tabwriter"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// shownResources is the number of resources shown for each step on the critical path.
+const shownResources = 3
+
+// Run prints the outcome of a run, its failures, its critical path and its slowest resources.
+func Run(out io.Writer, id string, r run.Report) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
+	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"), words.Count(r.Done, "step"),
+		r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
+	for _, v := range r.Failures {
+		fmt.Fprintln(w, ui.Line(v))
+	}
+	if r.Error != "" {
+		fmt.Fprintln(w, r.Error)
+	}
+	if len(r.Critical) > 0 {
+		fmt.Fprintln(w, "\nCritical path (the steps that determined the total time)\nAT\tTOOK\tHOST\tWHAT")
+		for _, s := range r.Critical {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
+				plan.DisplayName(s.Step))
+			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
+				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), part.Resource)
+			}
+		}
+	}
+	if len(r.Slowest) > 0 {
+		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
+		for _, s := range r.Slowest {
+			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step), s.Resource)
+		}
+	}
+	return w.Flush()
+}
+
+// ListedRun is an entry in the list of past runs.
+type ListedRun struct {
+	ID string `json:"id"`
+	run.Report
+}
+
+// Runs prints a table of past runs.
+func Runs(out io.Writer, all []ListedRun) error {
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(out, "no runs yet")
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(w, "RUN\tWHAT\tOUTCOME\tHOSTS\tSTEPS\tFAILED\tTIME")
+	for _, r := range all {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%s\n", r.ID, r.What, r.Outcome, r.Hosts, r.Done, r.Failed,
+			ui.Seconds(r.Elapsed))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,61 @@
+package report
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+var update = flag.Bool("update", false, "regenerate the golden files")
+
+// TestShowStatus renders the status golden files of package status as text.
+func TestShowStatus(t *testing.T) {
+	files, err := filepath.Glob("../../inspect/status/testdata/status-*.json")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no status files found: %v", err)
+	}
+	for _, file := range files {
+		name := strings.TrimSuffix(filepath.Base(file), ".json")
+		t.Run(name, func(t *testing.T) {
+			content, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var s status.Status
+			if err := json.Unmarshal(content, &s); err != nil {
+				t.Fatal(err)
+			}
+			var out bytes.Buffer
+			if err := Status(&out, s); err != nil {
+				t.Fatal(err)
+			}
+			compareGolden(t, name+".golden", out.String())
+		})
+	}
+}
+
+// compareGolden compares output with a golden file.
+func compareGolden(t *testing.T, name, got string) {
+	t.Helper()
+	golden := filepath.Join("testdata", name)
+	if *update {
+		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(golden)
+	if err != nil {
+		t.Fatalf("%v; go test -update writes it", err)
+	}
+	if got != string(want) {
+		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
+			strings.Join(resource.DiffLines(string(want), got), "\n"))
+	}
+}

@@ -1,0 +1,104 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/term"
+)
+
+// quietTime is the interval between progress lines when the output is not a terminal.
+const quietTime = 15 * time.Second
+
+// statusLine shows the progress of a long operation. On a terminal, it redraws a single line; otherwise, it prints a
+// line every quietTime. It updates in the background until its end method is called.
+type statusLine struct {
+	w     io.Writer
+	width int // terminal width in columns; 0 if w is not a terminal
+
+	mu sync.Mutex
+	// text returns the current progress message. It is nil while there is no progress to show.
+	text    func() string
+	drawn   string    // the text currently on the terminal
+	printed time.Time // when the last line was printed
+	stop    chan struct{}
+	stopped sync.WaitGroup
+}
+
+// NewStatusLine starts a status line on w.
+func NewStatusLine(w io.Writer) *statusLine {
+	s := &statusLine{w: w, stop: make(chan struct{})}
+	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		s.width = 80
+		if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
+			s.width = width
+		}
+	}
+	s.stopped.Go(func() {
+		tick := time.NewTicker(200 * time.Millisecond)
+		defer tick.Stop()
+		for {
+			select {
+			case <-s.stop:
+				return
+			case <-tick.C:
+				s.mu.Lock()
+				s.draw()
+				s.mu.Unlock()
+			}
+		}
+	})
+	return s
+}
+
+// Set sets the function that returns the current progress text.
+func (s *statusLine) Set(text func() string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text = text
+}
+
+// print clears the progress text and prints a permanent line.
+func (s *statusLine) print(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clear()
+	s.text = nil
+	s.printed = time.Now()
+	fmt.Fprintln(s.w, line)
+}
+
+// End stops drawing and leaves the terminal at the start of a line.
+func (s *statusLine) End() {
+	close(s.stop)
+	s.stopped.Wait()
+	s.clear()
+}
+
+func (s *statusLine) clear() {
+	if s.width > 0 {
+		s.drawn = ""
+		fmt.Fprint(s.w, "\r\x1b[K")
+	}
+}
+
+func (s *statusLine) draw() {
+	switch {
+	case s.text == nil:
+	case s.width > 0:
+		runes := []rune(s.text())
+		line := string(runes[:min(len(runes), s.width-1)])
+		if line != s.drawn {
+			s.drawn = line
+			fmt.Fprintf(s.w, "\r\x1b[K%s", line)
+		}
+	case s.printed.IsZero():
+		s.printed = time.Now() // Only start the clock, so that operations shorter than quietTime print nothing.
+	case time.Since(s.printed) >= quietTime:
+		s.printed = time.Now()
+		fmt.Fprintln(s.w, s.text())
+	}
+}

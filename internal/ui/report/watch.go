@@ -1,0 +1,210 @@
+package report
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// PrintStatuses returns a function that prints each status as a line of JSON, or as text under a timestamp. Text
+// updates are separated by blank lines.
+func PrintStatuses(out io.Writer, output string) func(status.Status) error {
+	if output == "json" {
+		e := json.NewEncoder(out)
+		return func(s status.Status) error { return e.Encode(s) }
+	}
+	between := ""
+	return func(s status.Status) error {
+		var b bytes.Buffer // write each update at once, so readers never see part of one
+		fmt.Fprintf(&b, "%s%s\n", between, s.Time.Local().Format(time.DateTime))
+		between = "\n"
+		if err := Status(&b, s); err != nil {
+			return err
+		}
+		_, err := io.WriteString(out, ui.Printable(b.String()))
+		return err
+	}
+}
+
+// DrawStatuses returns callbacks that draw each status over the previous one.
+func DrawStatuses(live ui.Live, every time.Duration) (begin func(), show func(status.Status) error) {
+	v := watchState{interval: every}
+	begin = func() {
+		v.refreshingSince = time.Now()
+		if !v.updatedAt.IsZero() {
+			live.Show(v.rows)
+		}
+	}
+	show = func(s status.Status) error {
+		v.status, v.updatedAt, v.refreshingSince = s, time.Now(), time.Time{}
+		live.Show(v.rows)
+		return nil
+	}
+	return begin, show
+}
+
+// watchState is the state of the --watch display.
+type watchState struct {
+	status          status.Status
+	updatedAt       time.Time     // updatedAt is the time at which the cluster status was received.
+	refreshingSince time.Time     // start of the current refresh; zero between refreshes
+	interval        time.Duration // pause between refreshes
+}
+
+// rows renders the display to fit within the terminal. It shows the age of the status, the summary, the problems, and
+// then as much of the tables as fits, unhealthy rows first.
+func (v watchState) rows(now time.Time, width, height int) []ui.Row {
+	width, room := max(1, width-1), max(1, height-1)
+	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.updatedAt.Format(time.TimeOnly),
+		ui.Elapsed(now.Sub(v.updatedAt)))
+	if v.refreshingSince.IsZero() {
+		head += fmt.Sprintf("every %s", ui.Elapsed(v.interval))
+	} else {
+		head += fmt.Sprintf("refreshing for %s", ui.Elapsed(now.Sub(v.refreshingSince)))
+	}
+	rows := []ui.Row{{Text: head}}
+	if room > 2 {
+		rows = append([]ui.Row{{}}, rows...) // Leave the first row empty for the cursor.
+	}
+	sums := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
+	// Drop the summary if that makes all problems fit. If they would not all fit anyway, keep the summary as long as
+	// this many rows remain for problems.
+	const few = 6
+	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1
+	if n <= beside || n > room-len(rows) && beside >= few {
+		for _, line := range sums {
+			rows = append(rows, ui.Row{Text: line})
+		}
+		rows = append(rows, ui.Row{})
+	}
+	rows = append(rows, findingRows(v.status, width, max(1, room-len(rows)))...)
+	rows = append(rows, tableRows(statusTables(v.status), room-len(rows))...)
+	rows = rows[:min(len(rows), room)]
+	for i := range rows {
+		rows[i].Text = ui.Cut(rows[i].Text, width)
+	}
+	return rows
+}
+
+// nodesText returns a line with the number of healthy nodes and control plane nodes.
+func nodesText(s status.Status) string {
+	nodes, cordoned, planes := 0, 0, 0
+	for _, n := range s.Nodes {
+		if n.State == status.Healthy {
+			nodes++
+		}
+		if n.Cordoned {
+			cordoned++
+		}
+	}
+	for _, p := range s.ControlPlanes {
+		if p.APIServer.State == status.Healthy && p.ControllerManager.State == status.Healthy &&
+			p.Scheduler.State == status.Healthy {
+			planes++
+		}
+	}
+	text := fmt.Sprintf("Nodes: %d of %d are healthy", nodes, len(s.Nodes))
+	if cordoned > 0 {
+		text += fmt.Sprintf(", %d cordoned", cordoned)
+	}
+	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, planes, len(s.ControlPlanes))
+}
+
+// findingRows renders problems and then warnings within the given number of rows. It uses the most detailed form that
+// fits: with fixes, with full messages, or one row each.
+func findingRows(s status.Status, width, room int) []ui.Row {
+	if len(s.Findings) == 0 {
+		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
+	}
+	var withFixes, whole, short []ui.Row
+	for _, f := range s.Findings {
+		text, red := fmt.Sprintf("%s: %s", cmp.Or(f.Host, s.Cluster), f.Message), f.Severity == plan.SeverityError
+		if !red {
+			text = "Warning: " + text
+		}
+		short = append(short, ui.Row{Text: text, Red: red})
+		for i, line := range ui.Fold(text, width-2, 4) {
+			if i > 0 {
+				line = "  " + line
+			}
+			whole, withFixes = append(whole, ui.Row{Text: line, Red: red}),
+				append(withFixes, ui.Row{Text: line, Red: red})
+		}
+		fix, _, commands := strings.Cut(f.Remedy, "\n")
+		// Omit the commands of a suggested fix: they take too many rows, and are hard to copy from a changing screen.
+		if commands {
+			fix += " Run \"kubewright status\" to see the commands"
+		}
+		for _, line := range ui.Fold(fix, width-4, 4) {
+			withFixes = append(withFixes, ui.Row{Text: "    " + line})
+		}
+	}
+	elsewhere := ui.Row{Text: "Run \"kubewright status\" for suggested fixes."}
+	switch {
+	case len(withFixes) <= room:
+		return withFixes
+	case len(whole) < room:
+		return append(whole, elsewhere)
+	case len(short) < room:
+		return append(short, elsewhere)
+	case len(short) == room:
+		return short
+	}
+	more := len(short) - room + 1
+	return append(short[:room-1], ui.Row{Text: fmt.Sprintf("and %d more", more), Red: short[room-1].Red})
+}
+
+// tableRows renders the status tables within the given number of rows. Unhealthy rows get space first, and any
+// remaining space goes to complete tables, in order.
+func tableRows(tables []statusTable, room int) []ui.Row {
+	taken := func(shown, all int) int {
+		switch shown {
+		case 0:
+			return 0
+		case all:
+			return 2 + shown // A table also needs a blank row and a header.
+		}
+		return 3 + shown // A truncated table also needs an "and N more" row.
+	}
+	shown, unhealthy := make([][]statusRow, len(tables)), make([]int, len(tables))
+	for i, t := range tables {
+		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == status.Healthy })
+		unhealthy[i] = len(bad)
+		shown[i] = bad[:min(len(bad), max(0, room-3))]
+		room -= taken(len(shown[i]), len(t.rows))
+	}
+	for i, t := range tables {
+		if left := room + taken(len(shown[i]), len(t.rows)) - taken(len(t.rows), len(t.rows)); left >= 0 {
+			shown[i], unhealthy[i], room = t.rows, len(t.rows), left
+		}
+	}
+	var rows []ui.Row
+	for i, t := range tables {
+		if len(shown[i]) == 0 {
+			continue
+		}
+		var b bytes.Buffer
+		_ = t.write(&b, shown[i]) // writing to memory cannot fail
+		rows = append(rows, ui.Row{})
+		for k, line := range slices.Collect(strings.Lines(b.String())) {
+			red := k > 0 && shown[i][k-1].state == status.Unhealthy
+			rows = append(rows, ui.Row{Text: strings.TrimRight(line, " \n"), Red: red})
+		}
+		switch more := len(t.rows) - len(shown[i]); {
+		case more > 0 && unhealthy[i] > len(shown[i]):
+			rows = append(rows, ui.Row{Text: fmt.Sprintf("and %d more", more)})
+		case more > 0:
+			rows = append(rows, ui.Row{Text: fmt.Sprintf("and %d more that are healthy", more)})
+		}
+	}
+	return rows
+}
