@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/extraargs"
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")
@@ -211,17 +213,21 @@ func TestDataDirOfEtcd(t *testing.T) {
 
 // Each managed setting has a valid name, has either a replacement field or a reason, and is listed only once.
 func TestOwned(t *testing.T) {
-	for name, list := range map[string][]managedSetting{"etcd": etcdFlags, "API server": apiServerFlags,
-		"controller manager": controllerManagerFlags, "scheduler": managerFlags} {
+	settings := map[string][]managedSetting{
+		"etcd":               managedFlags(extraargs.Etcd),
+		"API server":         managedFlags(extraargs.APIServer),
+		"controller manager": managedFlags(extraargs.ControllerManager),
+		"scheduler":          managedFlags(extraargs.Scheduler),
+	}
+	for name, list := range settings {
 		for _, o := range list {
 			if !flagName().MatchString(strings.TrimRight(o.name, "-*")) {
 				t.Errorf("%s: %q is not a valid flag name", name, o.name)
 			}
 		}
 	}
-	for name, list := range map[string][]managedSetting{"etcd": etcdFlags, "API server": apiServerFlags,
-		"controller manager": controllerManagerFlags, "scheduler": managerFlags,
-		"kubelet": kubeletFields, "kube-proxy": kubeProxyFields} {
+	settings["kubelet"], settings["kube-proxy"] = kubeletFields, kubeProxyFields
+	for name, list := range settings {
 		for i, o := range list {
 			if (o.instead == "") == (o.why == "") {
 				t.Errorf("%s: %s needs a field or a reason", name, o.name)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/kubewright/kubewright/internal/cluster/extraargs"
 )
 
 var flagName = lazyRegexp(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
@@ -17,108 +19,14 @@ type managedSetting struct {
 	why     string // reason to show if instead is empty
 }
 
-// Reasons why a setting cannot be overridden.
-const (
-	certificates = "certificates and keys use kubeadm's paths"
-	addresses    = "other components depend on this address and port"
-	identities   = "the value differs for each host"
-	credentials  = "the component uses the API credentials that Kubewright generates"
-)
-
-// Flags that extraArgs cannot set. The names are those of Kubernetes v1.37 and etcd v3.7.
-var (
-	etcdFlags = []managedSetting{
-		{"name", "", identities},
-		{"data-dir", "etcd.dataDir", ""},
-		{"wal-dir", "etcd.dataDir", ""},
-		{"quota-backend-bytes", "etcd.quota", ""},
-		{"auto-compaction-retention", "etcd.compactionRetention", ""},
-		{"auto-compaction-mode", "etcd.compactionMode", ""},
-		{"initial-cluster*", "", "it is generated once, from the cluster's hosts"},
-		{"initial-advertise-peer-urls", "", addresses},
-		{"listen-client-urls", "", addresses},
-		{"listen-client-http-urls", "", addresses},
-		{"listen-peer-urls", "", addresses},
-		{"listen-metrics-urls", "monitoring", ""},
-		{"advertise-client-urls", "", addresses},
-		{"discovery*", "", "the members are defined by the cluster's hosts"},
-		{"force-new-cluster", "", "it would create a second, single-member cluster"},
-		{"config-file", "", "etcd would ignore all flags"},
-		{"cert-file", "", certificates},
-		{"key-file", "", certificates},
-		{"trusted-ca-file", "", certificates},
-		{"client-cert-file", "", certificates},
-		{"client-key-file", "", certificates},
-		{"client-cert-auth", "", "any client with access to etcd has full control of the cluster"},
-		{"auto-tls", "", certificates},
-		{"peer-cert-file", "", certificates},
-		{"peer-key-file", "", certificates},
-		{"peer-trusted-ca-file", "", certificates},
-		{"peer-client-cert-file", "", certificates},
-		{"peer-client-key-file", "", certificates},
-		{"peer-client-cert-auth", "", "any client with access to etcd has full control of the cluster"},
-		{"peer-auto-tls", "", certificates},
+// managedFlags returns the flags that the extraArgs of a program cannot set.
+func managedFlags(program extraargs.Programs) []managedSetting {
+	var list []managedSetting
+	for _, f := range extraargs.Refused(program) {
+		list = append(list, managedSetting{f.Name, f.Instead, f.Why})
 	}
-	apiServerFlags = []managedSetting{
-		{"advertise-address", "hosts[].internalAddresses", ""},
-		{"secure-port", "apiServer.port", ""},
-		{"etcd-servers", "etcd.external.endpoints", ""},
-		{"etcd-servers-overrides", "",
-			"use etcd.events for events; other resources would be lost if they were moved to another etcd"},
-		{"etcd-cafile", "", certificates},
-		{"etcd-certfile", "", certificates},
-		{"etcd-keyfile", "", certificates},
-		{"etcd-prefix", "etcd.external.prefix", ""},
-		{"service-cluster-ip-range", "network.serviceRanges", ""},
-		{"client-ca-file", "", certificates},
-		{"tls-cert-file", "apiServer.extraSANs", ""},
-		{"tls-private-key-file", "apiServer.extraSANs", ""},
-		{"cert-dir", "", certificates},
-		{"kubelet-client-certificate", "", certificates},
-		{"kubelet-client-key", "", certificates},
-		{"kubelet-certificate-authority", "", certificates},
-		{"proxy-client-*", "", certificates},
-		{"requestheader-*", "", "aggregated API servers depend on these settings"},
-		{"service-account-key-file", "", certificates},
-		{"service-account-signing-key-file", "", certificates},
-		{"service-account-signing-endpoint", "", certificates},
-		{"encryption-provider-config*", "encryption", ""},
-		{"audit-log-path", "audit", ""},
-		{"audit-policy-file", "audit.policy", ""},
-		{"audit-log-maxage", "audit.maxAge", ""},
-		{"audit-log-maxbackup", "audit.maxBackup", ""},
-		{"audit-log-maxsize", "audit.maxSize", ""},
-		{"enable-bootstrap-token-auth", "", "hosts join with bootstrap tokens"},
-		{"anonymous-auth", "", "anonymous access is limited to health endpoints and the discovery data that hosts need to join"},
-		{"oidc-*", "apiServer.extraArgs.authentication-config", ""},
-	}
-	controllerManagerFlags = append([]managedSetting{
-		{"cluster-cidr", "network.podRanges", ""},
-		{"service-cluster-ip-range", "network.serviceRanges", ""},
-		{"node-cidr-mask-size", "network.nodeMask", ""},
-		{"node-cidr-mask-size-ipv4", "network.nodeMask", ""},
-		{"node-cidr-mask-size-ipv6", "network.nodeMaskIPv6", ""},
-		{"allocate-node-cidrs", "network.podRanges", ""},
-		{"cluster-name", "name", ""},
-		{"cluster-signing-cert-file", "", certificates},
-		{"cluster-signing-key-file", "", certificates},
-		{"cluster-signing-kube*", "", certificates},
-		{"cluster-signing-legacy*", "", certificates},
-		{"root-ca-file", "", certificates},
-		{"service-account-private-key-file", "", certificates},
-		{"cloud-provider", "cloudProvider", ""},
-	}, managerFlags...)
-	// managerFlags apply to both the scheduler and the controller manager.
-	managerFlags = []managedSetting{
-		{"kubeconfig", "", credentials},
-		{"authentication-kubeconfig", "", credentials},
-		{"authorization-kubeconfig", "", credentials},
-		{"client-ca-file", "", certificates},
-		{"requestheader-*", "", certificates},
-		{"leader-elect", "", "only one instance may be active at a time"},
-		{"secure-port", "", addresses},
-	}
-)
+	return list
+}
 
 // Fields that kubelet.config and kubeProxy.config cannot set.
 var (
@@ -136,7 +44,7 @@ var (
 		{"podCIDR", "network.podRanges", ""},
 		{"staticPodPath", "", "the control plane runs from kubeadm's static Pod directory"},
 		{"staticPodURL*", "", "the control plane runs from kubeadm's static Pod directory"},
-		{"authentication.x509", "", certificates},
+		{"authentication.x509", "", extraargs.FixedPaths},
 		{"authentication.anonymous", "", "any client with access to the kubelet can run commands on the node"},
 		{"authentication.webhook.enabled", "", "Pods that monitor nodes authenticate with tokens"},
 		{"authorization.mode", "", "any client with access to the kubelet can run commands on the node"},
@@ -145,28 +53,29 @@ var (
 		{"imageServiceEndpoint", "runtime.name", ""},
 		{"rotateCertificates", "", "certificates must be renewed before they expire"},
 		{"serverTLSBootstrap", "", "certificates must be renewed before they expire"},
-		{"tlsCertFile", "", certificates},
-		{"tlsPrivateKeyFile", "", certificates},
-		{"enableServer", "", addresses},
-		{"address", "", addresses},
-		{"port", "", addresses},
-		{"healthzPort", "", addresses},
-		{"healthzBindAddress", "", addresses},
+		{"tlsCertFile", "", extraargs.FixedPaths},
+		{"tlsPrivateKeyFile", "", extraargs.FixedPaths},
+		{"enableServer", "", extraargs.FixedAddress},
+		{"address", "", extraargs.FixedAddress},
+		{"port", "", extraargs.FixedAddress},
+		{"healthzPort", "", extraargs.FixedAddress},
+		{"healthzBindAddress", "", extraargs.FixedAddress},
 	}
 	kubeProxyFields = []managedSetting{
 		{"apiVersion", "", "it is kubeproxy.config.k8s.io/v1alpha1"},
 		{"kind", "", "it is KubeProxyConfiguration"},
 		{"mode", "kubeProxy.mode", ""},
 		{"clusterCIDR", "network.podRanges", ""},
-		{"hostnameOverride", "", identities},
-		{"clientConnection.kubeconfig", "", credentials},
-		{"healthzBindAddress", "", addresses},
+		{"hostnameOverride", "", extraargs.PerHost},
+		{"clientConnection.kubeconfig", "", extraargs.OwnCredentials},
+		{"healthzBindAddress", "", extraargs.FixedAddress},
 		{"metricsBindAddress", "monitoring", ""},
 	}
 )
 
 // checkArgs validates the extraArgs of a component.
-func (v *validation) checkArgs(field string, args map[string]string, own []managedSetting) {
+func (v *validation) checkArgs(field string, args map[string]string, program extraargs.Programs) {
+	own := managedFlags(program)
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := join(field, name)
 		if !flagName().MatchString(name) {

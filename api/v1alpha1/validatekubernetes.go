@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/kubewright/kubewright/internal/cluster/extraargs"
 	"github.com/kubewright/kubewright/internal/cluster/timing"
 )
 
@@ -44,8 +45,8 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkMounts("apiServer.extraMounts", c.APIServer.ExtraMounts)
 	v.checkMounts("controllerManager.extraMounts", c.ControllerManager.ExtraMounts)
 	v.checkMounts("scheduler.extraMounts", c.Scheduler.ExtraMounts)
-	v.checkArgs("controllerManager.extraArgs", c.ControllerManager.ExtraArgs, controllerManagerFlags)
-	v.checkArgs("scheduler.extraArgs", c.Scheduler.ExtraArgs, managerFlags)
+	v.checkArgs("controllerManager.extraArgs", c.ControllerManager.ExtraArgs, extraargs.ControllerManager)
+	v.checkArgs("scheduler.extraArgs", c.Scheduler.ExtraArgs, extraargs.Scheduler)
 	oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables, IPTables, IPVS)
 	v.checkConfig("kubeProxy.config", "", c.KubeProxy.Config, kubeProxyFields)
 	v.checkUpstream("kubeProxy.config", c.KubeProxy.Config, "KubeProxyConfiguration")
@@ -120,7 +121,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 		}
 		v.checkEtcdPorts(c, append(eventsPorts(c.Etcd.Events), others...)...)
 	}
-	v.checkArgs("etcd.extraArgs", e.ExtraArgs, etcdFlags)
+	v.checkArgs("etcd.extraArgs", e.ExtraArgs, extraargs.Etcd)
 }
 
 // etcdPort is a configurable etcd port.
@@ -237,7 +238,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 			v.reject(at, want, "%q is invalid", s)
 		}
 	}
-	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, apiServerFlags)
+	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, extraargs.APIServer)
 	v.checkIssuers(a.ExtraArgs)
 	v.checkPlugins(a.ExtraArgs)
 }

@@ -41,7 +41,7 @@ var layers = []string{
 	"cluster/rotation",
 	"cluster/pki api/v1alpha1/schema",
 	"api/v1alpha1",
-	"cluster/timing",
+	"cluster/extraargs cluster/timing",
 }
 
 // upwardTestImports lists the exceptions for tests: those in the first folder may import packages in the second.
