@@ -87,7 +87,7 @@ written but does not yet pass "kubewright validate".`,
 
 // importedHosts parses the hosts given with a flag. The syntax is the same as for "kubewright init", without address
 // ranges.
-func importedHosts(flag string, arguments []string) (hosts []importer.Host, err error) {
+func importedHosts(flag string, arguments []string) (hosts []draft.Host, err error) {
 	for _, argument := range arguments {
 		h, err := draft.ParseHost(argument)
 		if err == nil && strings.Contains(h.Address, "[") {
@@ -96,7 +96,7 @@ func importedHosts(flag string, arguments []string) (hosts []importer.Host, err 
 		if err != nil {
 			return nil, fmt.Errorf("%s %q: %w", flag, argument, err)
 		}
-		hosts = append(hosts, importer.Host{Name: h.Name, User: h.User, Address: h.Address, Port: h.Port})
+		hosts = append(hosts, h)
 	}
 	return hosts, nil
 }

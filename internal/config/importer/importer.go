@@ -16,13 +16,8 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/config/draft"
 )
-
-// Host is a host given on the command line because the source does not list it. Only Address is required.
-type Host struct {
-	Name, User, Address string
-	Port                int
-}
 
 // Input holds the source and the options for a conversion.
 type Input struct {
@@ -35,8 +30,9 @@ type Input struct {
 	Format string
 	// Name and User override the cluster's name and the SSH user of the source.
 	Name, User string
-	// ControlPlanes and Workers are the hosts of a kubeadm configuration.
-	ControlPlanes, Workers []Host
+	// ControlPlanes and Workers are the hosts of a kubeadm configuration, which does not list them. Each needs an
+	// Address, and may have a Name, a User and a Port.
+	ControlPlanes, Workers []draft.Host
 	// Versions lists the supported Kubernetes versions, newest first.
 	Versions []string
 	// Output is the name of the cluster file, used in messages.

@@ -16,6 +16,7 @@ import (
 	encoding "golang.org/x/text/encoding/unicode"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/config/draft"
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")
@@ -38,8 +39,9 @@ func samples(t testing.TB) map[string]Input {
 		in := input(string(content))
 		in.File, in.Beside = file, os.DirFS(filepath.Join("testdata", dir))
 		if dir == "kubeadm-v1beta4" {
-			in.ControlPlanes = []Host{{Address: "192.0.2.11"}, {Address: "192.0.2.12"}, {Address: "192.0.2.13"}}
-			in.Workers = []Host{{Address: "192.0.2.13"}, {Name: "big", User: "ops", Address: "192.0.2.21", Port: 2222}}
+			in.ControlPlanes = []draft.Host{{Address: "192.0.2.11"}, {Address: "192.0.2.12"}, {Address: "192.0.2.13"}}
+			in.Workers = []draft.Host{{Address: "192.0.2.13"},
+				{Name: "big", User: "ops", Address: "192.0.2.21", Port: 2222}}
 			in.User = "admin"
 		}
 		all[dir] = in
