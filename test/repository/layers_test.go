@@ -8,10 +8,15 @@ package repository
 var layers = []string{
 	"test/* test/e2e/hosts tools/*",
 	"cmd/*",
-	"cli",
+	"cli host/command cmd/kubewright/embedded",
 	"ui/*",
 	"ui",
-	"converge",
+	"operation inspect/doctor",
+	"inspect/*",
+	"engine",
+	"cluster/keyring cluster/upgrade engine/fleet inspect/preflight",
+	"cluster/inventory",
+	"component/all",
 	"component/* component/addon/*",
 	"component",
 	"engine/run host/renewal",
@@ -19,7 +24,7 @@ var layers = []string{
 	"host/server",
 	"host/gather",
 	"host/lock host/owned",
-	"client/agent/protocol",
+	"client/agent/protocol cluster/clustertest",
 	"engine/plan",
 	"resource/kinds resource/local",
 	"resource/container/*",
@@ -41,11 +46,18 @@ var layers = []string{
 	"cluster/rotation",
 	"cluster/pki api/v1alpha1/schema",
 	"api/v1alpha1",
-	"cluster/extraargs cluster/timing",
+	"cluster/extraargs cluster/timing ui/words",
 }
 
 // upwardTestImports lists the exceptions for tests: those in the first folder may import packages in the second.
 var upwardTestImports = [][2]string{
 	{"resource", "resource"},        // for the list of all kinds, and to prepare a host with other kinds
 	{"host/server", "client/agent"}, // to call the server as the workstation does
+
+	// These tests check a decision together with the packages that supply its input or report its result.
+	{"cluster/inventory", "engine"},
+	{"cluster/upgrade", "inspect/status"},
+	{"inspect/preflight", "cluster/upgrade"},
+	{"inspect/preflight", "inspect/status"},
+	{"inspect/status", "inspect/doctor"},
 }
