@@ -76,15 +76,15 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	command string) ([]report.Authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
-	asking := prompt.New(consoleOf(c), view)
-	dialer, err := asking.Dialer(c.Context(), dir, accept, func(m string) {
+	prompter := prompt.New(consoleOf(c), view)
+	dialer, err := prompter.Dialer(c.Context(), dir, accept, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer dialer.Close()
-	passwords := asking.Passwords(command)
+	passwords := prompter.Passwords(command)
 	list := make([]report.Authorization, len(hosts))
 	var group errgroup.Group
 	group.SetLimit(authorizeConcurrency)

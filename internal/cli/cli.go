@@ -1,5 +1,6 @@
 // Package cli implements the kubewright command line, with one file for each command. A command parses its flags, calls
-// the package that does the work, and prints the result. Decisions about the cluster belong in those packages.
+// the package that does the work, and passes the result to package report. Decisions about the cluster belong in the
+// packages that it calls.
 package cli
 
 import (

@@ -71,8 +71,8 @@ If several containers have the same name, the newest one is shown.`,
 	return c
 }
 
-// streamLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one object
-// on its own line. With --follow, it keeps retrying while the component or its host restarts.
+// streamLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one
+// object on its own line. With --follow, it keeps retrying while the component or its host restarts.
 func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of logs.Request,
 	follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/user"
 	"slices"
@@ -105,55 +106,77 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	w.close = append(w.close, w.view.Close)
 	w.events, o.Run.Waits = w.view.Event, w.view.Waits
 	if f.changes {
-		dir, err := runsDir()
-		if err != nil {
+		if err := w.record(c.ErrOrStderr()); err != nil {
 			return nil, err
-		}
-		journal, err := run.NewJournal(dir, w.runID)
-		if err != nil {
-			return nil, err
-		}
-		w.close = append(w.close, func() {
-			if err := journal.Close(); err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), "Warning: the run record is incomplete:", err)
-			}
-		})
-		w.events = func(v event.Event) {
-			journal.Record(v)
-			w.view.Event(v)
 		}
 	}
 	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
-	binary, err := f.deps.openAgent()
-	if err != nil {
+	if o.Connect, err = f.connect(c, w, in.dir); err != nil {
 		return nil, err
 	}
-	w.close = append(w.close, func() { _ = binary.Close() })
-	asking := prompt.New(consoleOf(c), w.view)
-	dialer, err := asking.Dialer(c.Context(), in.dir, f.acceptNewHostKeys,
-		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
-	if err != nil {
-		return nil, err
-	}
-	w.close = append(w.close, dialer.Close)
-	me, from := "somebody", "an unknown workstation"
-	if u, err := user.Current(); err == nil {
-		me = u.Username
-	}
-	if name, err := os.Hostname(); err == nil {
-		from = name
-	}
-	o.Connect, o.Events = fleet.OverSSH(dialer, binary, asking.Sudo(f.sudoCommand)), w.events
-	if f.deps.connect != nil {
-		o.Connect = f.deps.connect
-	}
-	o.Holder = agent.Holder{Run: w.runID, Who: me, From: from, Since: time.Now(), Doing: doing + " " + w.cluster.Name}
+	o.Events, o.Holder = w.events, lockHolder(w.runID, doing+" "+w.cluster.Name)
 	w.Session, err = engine.Open(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	w.close = append(w.close, w.Session.Close)
 	return w, nil
+}
+
+// record adds the session's events to the run history. If that fails later, Close prints a warning.
+func (w *clusterSession) record(warnings io.Writer) error {
+	dir, err := runsDir()
+	if err != nil {
+		return err
+	}
+	journal, err := run.NewJournal(dir, w.runID)
+	if err != nil {
+		return err
+	}
+	w.close = append(w.close, func() {
+		if err := journal.Close(); err != nil {
+			fmt.Fprintln(warnings, "Warning: the run record is incomplete:", err)
+		}
+	})
+	w.events = func(v event.Event) {
+		journal.Record(v)
+		w.view.Event(v)
+	}
+	return nil
+}
+
+// connect returns the function that connects to a host's agent, for the cluster file in dir. The session closes the
+// resources that the function needs.
+func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) (fleet.Connect, error) {
+	binary, err := f.deps.openAgent()
+	if err != nil {
+		return nil, err
+	}
+	w.close = append(w.close, func() { _ = binary.Close() })
+	prompter := prompt.New(consoleOf(c), w.view)
+	dialer, err := prompter.Dialer(c.Context(), dir, f.acceptNewHostKeys,
+		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
+	if err != nil {
+		return nil, err
+	}
+	w.close = append(w.close, dialer.Close)
+	if f.deps.connect != nil {
+		return f.deps.connect, nil
+	}
+	return fleet.OverSSH(dialer, binary, prompter.Sudo(f.sudoCommand)), nil
+}
+
+// lockHolder describes this run to other runs that find a host locked.
+func lockHolder(runID, doing string) agent.Holder {
+	h := agent.Holder{Run: runID, Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
+		Doing: doing}
+	if u, err := user.Current(); err == nil {
+		h.Who = u.Username
+	}
+	if name, err := os.Hostname(); err == nil {
+		h.From = name
+	}
+	return h
 }
 
 // limit restricts the session to one host and, optionally, the control plane nodes.

@@ -1,3 +1,5 @@
+// Package machines implements the "kubewright machines" commands, with one file for each command. They manage local
+// test machines, which need Linux.
 package machines
 
 import (

@@ -1,3 +1,4 @@
+// Package kubeconfig creates kubeconfigs for the users of a cluster, and merges them into existing files.
 package kubeconfig
 
 import (

@@ -1,3 +1,5 @@
+// Package support builds the archive that users attach to bug reports: facts, logs, run records and the cluster file.
+// It redacts possible secrets from everything that is added.
 package support
 
 import (

@@ -1,3 +1,5 @@
+// Package prompt asks the user for confirmations, host key decisions, passphrases and passwords. It prompts only on a
+// terminal; scripts supply passwords through shell commands.
 package prompt
 
 import (

@@ -13,10 +13,10 @@ import (
 )
 
 // passwordFrom runs the shell command given with a flag, and returns its output as a password.
-func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
+func (p *Prompter) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
 	cmd.Env = append(os.Environ(), env...)
-	cmd.Stderr = a.console.Err
+	cmd.Stderr = p.console.Err
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s failed: %w", flag, err)
@@ -26,15 +26,15 @@ func (a *prompter) passwordFrom(ctx context.Context, flag, command string, env .
 
 // Passwords returns a function that supplies SSH login passwords from the given shell command or, if there is no
 // command, from a prompt.
-func (a *prompter) Passwords(command string) ssh.Passwords {
-	if a.console.Interactive() && command == "" {
-		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
+func (p *Prompter) Passwords(command string) ssh.Passwords {
+	if p.console.Interactive() && command == "" {
+		return (&typedPasswords{ask: p.secret, worked: map[ssh.Account][]byte{}}).login
 	}
 	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {
 		if command == "" {
 			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", of.User, of.Host, ErrNonInteractive)
 		}
-		password, err := a.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+of.Host,
+		password, err := p.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+of.Host,
 			"KUBEWRIGHT_USER="+of.User)
 		if err != nil {
 			return err

@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// prompter prompts the user, one question at a time.
-type prompter struct {
+// Prompter prompts the user, one question at a time.
+type Prompter struct {
 	console Console
 	view    ui.View
 
@@ -24,39 +24,40 @@ type prompter struct {
 	password []byte // the sudo password, cached after the first prompt
 }
 
-// New returns a prompter that pauses the view while it waits for an answer.
-func New(c Console, view ui.View) *prompter { return &prompter{console: c, view: view} }
+// New returns a Prompter that pauses the view while it waits for an answer.
+func New(c Console, view ui.View) *Prompter { return &Prompter{console: c, view: view} }
 
 // Dialer returns an SSH dialer for the cluster file in dir. On a terminal, the dialer prompts for unknown host keys and
 // for passphrases. Canceling ctx ends a prompt for a host key; the timeout of a connection does not.
-func (a *prompter) Dialer(ctx context.Context, dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
-	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(ctx, accept), Notice: notice}
-	if a.console.Interactive() {
-		config.Passphrase = a.passphrase
+func (p *Prompter) Dialer(ctx context.Context, dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
+	config := ssh.Config{Dir: dir, FirstContact: p.firstContact(ctx, accept), Notice: notice}
+	if p.console.Interactive() {
+		config.Passphrase = p.passphrase
 	}
 	return ssh.NewDialer(config)
 }
 
-func (a *prompter) firstContact(ctx context.Context, accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
+func (p *Prompter) firstContact(ctx context.Context,
+	accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
 	if accept {
 		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
-			a.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
+			p.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
 				Message: fmt.Sprintf("accepted new %s host key %s", f.KeyType, f.Fingerprint)})
 			return true, nil
 		}
 	}
-	if !a.console.Interactive() {
+	if !p.console.Interactive() {
 		return nil
 	}
 	return func(_ context.Context, f ssh.FirstContact) (bool, error) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.view.Pause()
-		defer a.view.Resume()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.view.Pause()
+		defer p.view.Resume()
 		question := fmt.Sprintf(
 			"The host key of %s (%s) is unknown. Its %s key fingerprint is\n  %s\nTrust this key?", f.Host,
 			f.Address, f.KeyType, f.Fingerprint)
-		err := a.console.Confirm(ctx, question, errors.New("no"))
+		err := p.console.Confirm(ctx, question, errors.New("no"))
 		if ctx.Err() != nil {
 			return false, err
 		}
@@ -64,30 +65,30 @@ func (a *prompter) firstContact(ctx context.Context, accept bool) func(context.C
 	}
 }
 
-func (a *prompter) passphrase(ctx context.Context, file string) ([]byte, error) {
-	return a.secret(ctx, fmt.Sprintf("Passphrase for %s: ", file))
+func (p *Prompter) passphrase(ctx context.Context, file string) ([]byte, error) {
+	return p.secret(ctx, fmt.Sprintf("Passphrase for %s: ", file))
 }
 
 // secret reads a line without echoing it. It returns nil in a non-interactive run.
-func (a *prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
-	in, ok := a.console.terminal()
+func (p *Prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
+	in, ok := p.console.terminal()
 	if !ok {
 		return nil, nil
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.read(ctx, in, prompt)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.read(ctx, in, prompt)
 }
 
-func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
-	a.view.Pause()
-	defer a.view.Resume()
+func (p *Prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
+	p.view.Pause()
+	defer p.view.Resume()
 	fd := int(in.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprint(a.console.Err, prompt)
+	fmt.Fprint(p.console.Err, prompt)
 	type answer struct {
 		line []byte
 		err  error
@@ -99,10 +100,10 @@ func (a *prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 	}()
 	select {
 	case r := <-answers:
-		fmt.Fprintln(a.console.Err)
+		fmt.Fprintln(p.console.Err)
 		return r.line, r.err
 	case <-ctx.Done():
-		fmt.Fprintln(a.console.Err)
+		fmt.Fprintln(p.console.Err)
 		return nil, errors.Join(ctx.Err(), term.Restore(fd, before))
 	}
 }

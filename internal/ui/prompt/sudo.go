@@ -4,26 +4,26 @@ import "context"
 
 // Sudo returns a function that gets a host's sudo password. That function runs the given shell command or, if there is
 // no command, prompts once for all hosts.
-func (a *prompter) Sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
+func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
 		return func(ctx context.Context, host string) ([]byte, error) {
-			return a.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
+			return p.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
 		}
 	}
 	return func(ctx context.Context, _ string) ([]byte, error) {
-		in, ok := a.console.terminal()
+		in, ok := p.console.terminal()
 		if !ok {
 			return nil, nil
 		}
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if a.password == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.password == nil {
 			var err error
-			if a.password, err = a.read(ctx, in, "Password for sudo on the hosts: "); err != nil {
+			if p.password, err = p.read(ctx, in, "Password for sudo on the hosts: "); err != nil {
 				return nil, err
 			}
 		}
 		// Return a copy, because the caller wipes the password after use.
-		return append([]byte(nil), a.password...), nil
+		return append([]byte(nil), p.password...), nil
 	}
 }

@@ -42,7 +42,7 @@ func round(d time.Duration) time.Duration {
 }
 
 // BuildProgress returns a callback that shows build progress on the status line.
-func BuildProgress(line *statusLine) func(build.Progress) {
+func BuildProgress(line *StatusLine) func(build.Progress) {
 	return func(p build.Progress) {
 		where := fmt.Sprintf("[%*d/%d] %s: ", len(fmt.Sprint(p.Total)), p.Number, p.Total, p.Component)
 		switch {
@@ -72,7 +72,7 @@ func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 }
 
 // PullProgress returns a callback that shows download progress on the status line.
-func PullProgress(line *statusLine) func(pull.Status) {
+func PullProgress(line *StatusLine) func(pull.Status) {
 	return func(s pull.Status) {
 		line.Set(func() string { return "downloaded " + ui.Bytes(s.Received()) })
 		if s.Finished != "" {

@@ -1,3 +1,5 @@
+// Package report renders the results of commands, such as statuses, plans, backups and bundles. It has one file for
+// each subject. Its functions take a writer and data, and know nothing about flags or connections to hosts.
 package report
 
 import (

@@ -13,9 +13,9 @@ import (
 // quietTime is the interval between progress lines when the output is not a terminal.
 const quietTime = 15 * time.Second
 
-// statusLine shows the progress of a long operation. On a terminal, it redraws a single line; otherwise, it prints a
-// line every quietTime. It updates in the background until its end method is called.
-type statusLine struct {
+// StatusLine shows the progress of a long operation. On a terminal, it redraws a single line; otherwise, it prints a
+// line every quietTime. It updates in the background until its End method is called.
+type StatusLine struct {
 	w     io.Writer
 	width int // terminal width in columns; 0 if w is not a terminal
 
@@ -29,8 +29,8 @@ type statusLine struct {
 }
 
 // NewStatusLine starts a status line on w.
-func NewStatusLine(w io.Writer) *statusLine {
-	s := &statusLine{w: w, stop: make(chan struct{})}
+func NewStatusLine(w io.Writer) *StatusLine {
+	s := &StatusLine{w: w, stop: make(chan struct{})}
 	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		s.width = 80
 		if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
@@ -55,14 +55,14 @@ func NewStatusLine(w io.Writer) *statusLine {
 }
 
 // Set sets the function that returns the current progress text.
-func (s *statusLine) Set(text func() string) {
+func (s *StatusLine) Set(text func() string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text = text
 }
 
 // print clears the progress text and prints a permanent line.
-func (s *statusLine) print(line string) {
+func (s *StatusLine) print(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clear()
@@ -72,20 +72,20 @@ func (s *statusLine) print(line string) {
 }
 
 // End stops drawing and leaves the terminal at the start of a line.
-func (s *statusLine) End() {
+func (s *StatusLine) End() {
 	close(s.stop)
 	s.stopped.Wait()
 	s.clear()
 }
 
-func (s *statusLine) clear() {
+func (s *StatusLine) clear() {
 	if s.width > 0 {
 		s.drawn = ""
 		fmt.Fprint(s.w, "\r\x1b[K")
 	}
 }
 
-func (s *statusLine) draw() {
+func (s *StatusLine) draw() {
 	switch {
 	case s.text == nil:
 	case s.width > 0:
