@@ -73,7 +73,8 @@ resume.`,
 		},
 	}
 	f.add(c, "o")
-	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; with --force, also requires --cluster")
+	c.Flags().BoolVarP(&consent.yes, "yes", "y", false,
+		"do not ask for confirmation; with --force, also requires --cluster")
 	c.Flags().BoolVar(&f.force, "force", false,
 		"apply a plan that was refused as destructive; asks you to type the cluster name")
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm --force together with --yes")

@@ -68,7 +68,8 @@ Exits with 1 if any host still accepts no key.`,
 	}
 	f.addOutput(c, "o")
 	f.addAccept(c)
-	c.Flags().StringVar(&command, "password-command", "", "shell command that prints the password of $KUBEWRIGHT_USER on $KUBEWRIGHT_HOST (default: prompt)")
+	c.Flags().StringVar(&command, "password-command", "",
+		"shell command that prints the password of $KUBEWRIGHT_USER on $KUBEWRIGHT_HOST (default: prompt)")
 	return c
 }
 

@@ -161,7 +161,8 @@ that it is intact.`,
 					fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
 				}
 				return f.printResult(c, i, true, func(out io.Writer) error {
-					_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
+					_, err := fmt.Fprintf(out,
+						"The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
 						*identity, i.Name, ui.Bytes(i.State))
 					return err
 				})

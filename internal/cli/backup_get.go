@@ -102,7 +102,8 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 		defer func() { _ = f.Close() }()
 		a, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
-			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v", identity, k.Name, k.Recipients)
+			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v",
+				identity, k.Name, k.Recipients)
 		}
 		if err != nil {
 			return err

@@ -49,7 +49,8 @@ example after the first apply, use --record-signer.`,
 				"Once the cluster is running, run %s.\n", ui.Printable(err.Error()), recordCommand(path))
 		}
 		fmt.Fprintf(c.ErrOrStderr(),
-			"%s contains the secret key: store it outside the cluster. Add the public key to the cluster file:\n\n", path)
+			"%s contains the secret key: store it outside the cluster. Add the public key to the cluster file:\n\n",
+			path)
 		_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", public)
 		return err
 	}
@@ -60,7 +61,8 @@ example after the first apply, use --record-signer.`,
 func createBackupKey(path string) (string, error) {
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
 		return "", cmdline.Usagef(
-			"%s already exists and is not overwritten, because backups may depend on the key in it; choose another file name", path)
+			"%s already exists and is not overwritten, because backups may depend on the key in it; choose "+
+				"another file name", path)
 	}
 	key, err := pki.NewBackupKey()
 	if err != nil {

@@ -50,11 +50,12 @@ To restore a single object, use "kubewright backup recover".`,
 			command = []string{shell}
 		}
 		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
-			return operation.OpenBackup(c.Context(), w.Session, orNewest(args), func(name string, kubeconfig []byte) error {
-				w.view.Pause()
-				defer w.view.Resume()
-				return runInBackup(c, name, kubeconfig, command)
-			})
+			return operation.OpenBackup(c.Context(), w.Session, orNewest(args),
+				func(name string, kubeconfig []byte) error {
+					w.view.Pause()
+					defer w.view.Resume()
+					return runInBackup(c, name, kubeconfig, command)
+				})
 		})
 	}
 	return c
@@ -78,7 +79,8 @@ func runInBackup(c *cobra.Command, name string, kubeconfig []byte, command []str
 	if err := writePrivate(path, kubeconfig); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "Opened backup %s; running %s with KUBECONFIG=%s\n", name, strings.Join(command, " "), path)
+	fmt.Fprintf(c.ErrOrStderr(), "Opened backup %s; running %s with KUBECONFIG=%s\n", name, strings.Join(command, " "),
+		path)
 	return runWith(ctx, c, command, "KUBECONFIG="+path)
 }
 

@@ -56,7 +56,8 @@ printed.`,
 				return report.JSON(c.OutOrStdout(), added)
 			}
 			for _, b := range added {
-				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts), ui.Bytes(b.Size),
+				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts),
+					ui.Bytes(b.Size),
 					b.Digest)
 				for _, old := range before {
 					if old.Name() == b.Name() && old.Digest != b.Digest {

@@ -85,7 +85,8 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+
 			"applied; see \"kubewright status\"", err, to.Host)
 	case push.Denied(err):
-		return fmt.Errorf("%w\nCheck that the project exists, and log in with \"docker login %s\" or with --username and --password-stdin", err, to.Host)
+		return fmt.Errorf("%w\nCheck that the project exists, and log in with \"docker login %s\" or with "+
+			"--username and --password-stdin", err, to.Host)
 	case errors.As(err, &x509.UnknownAuthorityError{}):
 		return fmt.Errorf("%w\nPass the registry's CA certificate with --ca", err)
 	case err != nil:

@@ -154,5 +154,6 @@ func checkRotated(has status.KeyStatus) error {
 	if has.Generation > 1 {
 		return nil
 	}
-	return fmt.Errorf("%s has never been rotated; to rotate it, run \"kubewright certificates rotate %s --apply\"", has.Name.Title(), has.Name.Flag())
+	return fmt.Errorf("%s has never been rotated; to rotate it, run \"kubewright certificates rotate %s --apply\"",
+		has.Name.Title(), has.Name.Flag())
 }

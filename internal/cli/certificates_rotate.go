@@ -30,7 +30,8 @@ to stop using the old key. If the old key was stolen, add --distrust-old.`,
 			"  kubewright certificates rotate --all --distrust-old --apply --yes",
 	})
 	c.Flags().BoolVar(&k.all, "all", false, "rotate all of the cluster's keys")
-	c.Flags().BoolVar(&distrust, "distrust-old", false, "block the old keys without waiting for clients to stop using them")
+	c.Flags().BoolVar(&distrust, "distrust-old", false,
+		"block the old keys without waiting for clients to stop using them")
 	return c
 }
 
@@ -45,7 +46,8 @@ func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v
 	var notes []string
 	if has.Generation > 0 && has.Stage != rotation.Done {
 		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n  A second rotation, to %d, will follow. "+
-			"To finish only the first, set the\n  generation back to %[2]d and apply.", has.Name.Title(), has.Generation, has.Stage, want.Generation)
+			"To finish only the first, set the\n  generation back to %[2]d and apply.", has.Name.Title(),
+			has.Generation, has.Stage, want.Generation)
 		if has.Name != rotation.Encryption && has.Generation > 1 {
 			note += " To finish the first without waiting:\n  kubewright certificates distrust " + has.Name.Flag()
 		}

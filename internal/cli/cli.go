@@ -82,7 +82,8 @@ func exitCode(err error) int {
 		return exit.Code
 	case errors.As(err, &failedError{}):
 		return exitFailed
-	case errors.As(err, &cmdline.UsageError{}), errors.As(err, &machines.InvalidError{}), errors.As(err, &build.InvalidError{}),
+	case errors.As(err, &cmdline.UsageError{}), errors.As(err, &machines.InvalidError{}),
+		errors.As(err, &build.InvalidError{}),
 		errors.As(err, &v1alpha1.InvalidError{}):
 		return exitUsage
 	}

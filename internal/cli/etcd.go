@@ -65,17 +65,18 @@ command again.`,
 				of = facts.EventsEtcd
 			}
 			var unreachable []string
-			err = operation.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from, func(r operation.EtcdRecovery) error {
-				unreachable = r.Unreachable
-				w.view.Pause()
-				defer w.view.Resume()
-				if f.output == "text" {
-					if err := report.RecoveryPreview(c.OutOrStdout(), r); err != nil {
-						return err
+			err = operation.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from,
+				func(r operation.EtcdRecovery) error {
+					unreachable = r.Unreachable
+					w.view.Pause()
+					defer w.view.Resume()
+					if f.output == "text" {
+						if err := report.RecoveryPreview(c.OutOrStdout(), r); err != nil {
+							return err
+						}
 					}
-				}
-				return consent.ask(c, w.cluster.Name)
-			})
+					return consent.ask(c, w.cluster.Name)
+				})
 			w.end(err)
 			w.Close()
 			if err == nil && f.output == "text" {
@@ -86,7 +87,8 @@ command again.`,
 				}
 				apply := "kubewright apply" + fileArgument(file)
 				fmt.Fprintf(c.OutOrStdout(),
-					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. %s\n\n  %s\n", of,
+					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
+						"%s\n\n  %s\n", of,
 					from, ui.Seconds(time.Since(start)), next, apply)
 				fmt.Fprint(c.OutOrStdout(), report.AfterRecovery(events))
 			}
@@ -97,7 +99,8 @@ command again.`,
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&from, "from", "", "host whose etcd data is kept")
-	c.Flags().BoolVar(&events, "events", false, "recover the etcd cluster for events (etcd.events) instead of the main one")
+	c.Flags().BoolVar(&events, "events", false,
+		"recover the etcd cluster for events (etcd.events) instead of the main one")
 	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	_ = c.MarkFlagRequired("from") // Marking the flag cannot fail, because the flag exists.

@@ -39,7 +39,8 @@ not list all hosts, so pass them with --control-plane and --worker.
 
 An existing file is never overwritten. Use - for standard input or standard output. Exits with 1 if the file was
 written but does not yet pass "kubewright validate".`,
-		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
+		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name " +
+			"prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: func(c *cobra.Command, args []string) error {
@@ -112,7 +113,8 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 		}
 		defer file.Close()
 		if info, err := file.Stat(); err == nil && info.IsDir() {
-			return errors.New(in.File + " is a directory; specify the inventory file in it, such as inventory.ini or hosts.yaml")
+			return errors.New(in.File + " is a directory; specify the inventory file in it, such as " +
+				"inventory.ini or hosts.yaml")
 		}
 		source, in.Beside = file, os.DirFS(filepath.Dir(in.File))
 	}
@@ -146,5 +148,6 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	for _, p := range r.Problems {
 		fmt.Fprintln(c.ErrOrStderr(), p)
 	}
-	return errors.New("the cluster file was written but is incomplete; fix the errors above, then run \"kubewright validate\"")
+	return errors.New("the cluster file was written but is incomplete; fix the errors above, then run " +
+		"\"kubewright validate\"")
 }

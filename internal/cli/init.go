@@ -64,7 +64,8 @@ configuration:
 				return cmdline.Usage(err)
 			}
 			if fromMachines == (len(args)+len(hosts) > 0) {
-				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")
+				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or " +
+					"--from-machines")
 			}
 			if fromMachines {
 				if err := addLocalMachines(c, set, &in); err != nil {
@@ -107,7 +108,8 @@ configuration:
 	f.StringSliceVar(&hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
 	f.StringVar(&in.Name, "name", "kubernetes", "name of the cluster")
 	f.StringVar(&in.Version, "kubernetes", "",
-		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported version)")
+		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported "+
+			"version)")
 	f.StringVar(&in.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
 	f.StringVar(&in.Key, "key", "",
 		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")
@@ -163,7 +165,8 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 	if len(unreachable) == len(in.Hosts) {
 		return nil,
 			errors.New(
-				"all hosts are unreachable (see above), so no file was written; omit --look to write it without connecting")
+				"all hosts are unreachable (see above), so no file was written; omit --look to write it without " +
+					"connecting")
 	}
 	return unreachable, nil
 }

@@ -34,7 +34,8 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	if in.content, err = readFile(c, in.name); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
 			return in, cmdline.Usagef(
-				"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"", clusterFile)
+				"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"",
+				clusterFile)
 		}
 		return in, cmdline.Usage(err)
 	}

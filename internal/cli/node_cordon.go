@@ -22,7 +22,8 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 	if !cordoned {
 		name, is = "uncordon", "not cordoned"
 		c.Short, c.Long = "Mark a node schedulable",
-			"Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back automatically."
+			"Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back "+
+				"automatically."
 	}
 	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker07\n  kubewright node "+name+
 		" worker07 --file prod.yaml"

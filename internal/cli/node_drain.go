@@ -85,7 +85,8 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
-	c.Flags().DurationVar(&timeout, "timeout", kubeapi.DrainTime, "how long to wait for Pods to be evicted; at least 1s")
+	c.Flags().DurationVar(&timeout, "timeout", kubeapi.DrainTime,
+		"how long to wait for Pods to be evicted; at least 1s")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c
 }

@@ -98,7 +98,8 @@ func fileFields(t *testing.T) []string {
 // jsonOutputs returns, for each command, a sample of the value that the command prints as JSON.
 func jsonOutputs() map[string]any {
 	return map[string]any{
-		"apply": event.Event{}, "plan": report.PlanJSON(&plan.Plan{}), "status": status.Status{}, "check": doctor.Checks{},
+		"apply": event.Event{}, "plan": report.PlanJSON(&plan.Plan{}), "status": status.Status{},
+		"check":     doctor.Checks{},
 		"doctor":    doctor.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
@@ -141,8 +142,9 @@ func TestReleasedInterfaces(t *testing.T) {
 	for command, value := range jsonOutputs() {
 		outputs = append(outputs, fields(command+" ", reflect.TypeOf(value), nil)...)
 	}
-	for name, has := range map[string][]string{"commands": commandLine(newRoot(dependencies{})), "cluster-file": fileFields(t),
-		"output": outputs} {
+	for name, has := range map[string][]string{"commands": commandLine(newRoot(dependencies{})),
+		"cluster-file": fileFields(t),
+		"output":       outputs} {
 		file := filepath.Join("testdata", "released", name+".txt")
 		slices.Sort(has)
 		has = slices.Compact(has)

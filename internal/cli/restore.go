@@ -77,7 +77,8 @@ restore, run the command again.`,
 			w.Close()
 			if err == nil && f.output == "text" {
 				fmt.Fprintf(c.OutOrStdout(),
-					"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n", w.cluster.Name, ui.Seconds(time.Since(start)))
+					"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
+					w.cluster.Name, ui.Seconds(time.Since(start)))
 			}
 			return err
 		},
@@ -139,7 +140,8 @@ func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFi
 // can name commands that run on the workstation.
 func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to string) error {
 	if len(keys.Identities) == 0 {
-		return cmdline.Usagef("%s not found; to extract the cluster file from the backup, pass your key with --identity", to)
+		return cmdline.Usagef("%s not found; to extract the cluster file from the backup, pass your key with "+
+			"--identity", to)
 	}
 	f, err := os.Open(from)
 	if err != nil {
@@ -165,6 +167,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
-		"Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.\n", to, ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
+		"Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.\n", to,
+		ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
 	return err
 }

@@ -76,7 +76,8 @@ The output is a valid cluster file with example names and addresses. The recomme
 		},
 	}
 	p := c.Flags()
-	p.IntVar(&f.nodes, "nodes", 0, fmt.Sprintf("number of nodes, including control plane nodes, 1 to %d", sizing.MaxNodes))
+	p.IntVar(&f.nodes, "nodes", 0,
+		fmt.Sprintf("number of nodes, including control plane nodes, 1 to %d", sizing.MaxNodes))
 	p.IntVar(&f.pods, "pods", 110, "maximum number of Pods per node, 1 to 1000")
 	p.StringToStringVar(&f.worker, "worker", nil, "capacity of a worker: cpu, memory and disk")
 	p.StringToStringVar(&f.kubeReserved, "kube-reserved", nil,

@@ -14,9 +14,10 @@ import (
 func newVersion() *cobra.Command {
 	output := ""
 	c := &cobra.Command{
-		Use:     "version",
-		Short:   "Print the version and the supported Kubernetes versions",
-		Long:    "Prints the version, commit and platform of this program, and the Kubernetes versions that it can build bundles for.",
+		Use:   "version",
+		Short: "Print the version and the supported Kubernetes versions",
+		Long: "Prints the version, commit and platform of this program, and the Kubernetes versions that it " +
+			"can build bundles for.",
 		Example: "  kubewright version\n  kubewright version --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

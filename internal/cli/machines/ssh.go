@@ -50,7 +50,8 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 				return fmt.Errorf("set %s has no machine %s; to list its machines, run: kubewright machines list%s",
 					set.Name(), name, f.setFlag())
 			case list[i].State != machines.Running:
-				return fmt.Errorf("machine %s is %s; to start it, run: kubewright machines start %s%s", name, list[i].State, name,
+				return fmt.Errorf("machine %s is %s; to start it, run: kubewright machines start %s%s", name,
+					list[i].State, name,
 					f.setFlag())
 			}
 			// Do not use the command's context: Ctrl-C is meant for ssh, which forwards it to the machine.

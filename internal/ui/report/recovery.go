@@ -15,7 +15,8 @@ func AfterRecovery(events bool) string {
 	if events {
 		return "\nThen restart clients that watch events, such as event exporters: their watches may miss events.\n"
 	}
-	return "\nThen restart your controllers and operators: if the surviving member lagged, their watches miss changes.\n"
+	return "\nThen restart your controllers and operators: if the surviving member lagged, their watches miss " +
+		"changes.\n"
 }
 
 // RecoveryPreview prints what the recovery will do and what will be lost.
@@ -30,10 +31,12 @@ func RecoveryPreview(out io.Writer, r operation.EtcdRecovery) error {
 			"etcd will be rebuilt from the data on %s. Writes that reached only other members will be lost.\n", r.Host)
 	}
 	if len(r.Ends) > 0 {
-		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n", strings.Join(r.Ends, ", "))
+		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n",
+			strings.Join(r.Ends, ", "))
 	}
 	if len(r.Restarts) > 0 {
-		fmt.Fprintf(&b, "The control plane components, the kubelet and kube-proxy will restart on %s.\n", strings.Join(r.Restarts, ", "))
+		fmt.Fprintf(&b, "The control plane components, the kubelet and kube-proxy will restart on %s.\n",
+			strings.Join(r.Restarts, ", "))
 	}
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,

@@ -28,7 +28,8 @@ func hasVolumes(o backup.Objects) bool {
 // RestorePreview prints what the restore will do and what will be lost.
 func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n", r.Backup.Cluster,
+	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n",
+		r.Backup.Cluster,
 		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
 	if r.Again {
 		b.WriteString("Resuming an interrupted restore from this backup.\n")
@@ -42,7 +43,8 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 		fmt.Fprintf(&b, "Objects that will be reverted (changed after the backup): %d.\n", d.Changed)
 		if hasVolumes(d.Lost) {
 			b.WriteString(
-				"The data of the lost volumes stays in your storage system, but the cluster will no longer track it. Note their names.\n")
+				"The data of the lost volumes stays in your storage system, but the cluster will no longer track " +
+					"it. Note their names.\n")
 		}
 		if hasVolumes(d.Back) {
 			b.WriteString("Volumes that reappear may have lost their data when they were deleted.\n")
