@@ -35,8 +35,7 @@ requests its original volume; whether that volume still exists depends on your s
 		}
 		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
 			made, err := operation.RecoverObject(c.Context(), w.Session, *from,
-				backup.Wanted{Kind: strings.ToLower(kind), Name: name,
-					Namespace: *namespace})
+				backup.Wanted{Kind: strings.ToLower(kind), Name: name, Namespace: *namespace})
 			if len(made) == 0 && err != nil {
 				return err
 			}

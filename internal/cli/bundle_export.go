@@ -58,8 +58,7 @@ Content shared by several bundles is written once. The file appears only when it
 			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
 				return store.Export(c.Context(), w, bundles, func(bytes, total int64) {
 					line.Set(func() string {
-						return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes),
-							ui.Bytes(total))
+						return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes), ui.Bytes(total))
 					})
 				})
 			})

@@ -57,8 +57,7 @@ printed.`,
 			}
 			for _, b := range added {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts),
-					ui.Bytes(b.Size),
-					b.Digest)
+					ui.Bytes(b.Size), b.Digest)
 				for _, old := range before {
 					if old.Name() == b.Name() && old.Digest != b.Digest {
 						fmt.Fprintf(c.OutOrStdout(), "  replaces %s\n", old.Digest)

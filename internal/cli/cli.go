@@ -83,8 +83,7 @@ func exitCode(err error) int {
 	case errors.As(err, &failedError{}):
 		return exitFailed
 	case errors.As(err, &cmdline.UsageError{}), errors.As(err, &machines.InvalidError{}),
-		errors.As(err, &build.InvalidError{}),
-		errors.As(err, &v1alpha1.InvalidError{}):
+		errors.As(err, &build.InvalidError{}), errors.As(err, &v1alpha1.InvalidError{}):
 		return exitUsage
 	}
 	return exitFailed

@@ -88,8 +88,7 @@ command again.`,
 				apply := "kubewright apply" + fileArgument(file)
 				fmt.Fprintf(c.OutOrStdout(),
 					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
-						"%s\n\n  %s\n", of,
-					from, ui.Seconds(time.Since(start)), next, apply)
+						"%s\n\n  %s\n", of, from, ui.Seconds(time.Since(start)), next, apply)
 				fmt.Fprint(c.OutOrStdout(), report.AfterRecovery(events))
 			}
 			return err

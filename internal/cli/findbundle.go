@@ -74,8 +74,8 @@ func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version st
 	if err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("no bundle found in %s; get one with \"kubewright bundle pull\", \"kubewright bundle "+
-		"build\" or \"kubewright bundle import\"", f.store)
+	return nil, fmt.Errorf("no bundle found in %s; get one with \"kubewright bundle pull\", "+
+		"\"kubewright bundle build\" or \"kubewright bundle import\"", f.store)
 }
 
 // storeBlobs opens the blobs of a bundle store by digest.

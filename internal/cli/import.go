@@ -39,8 +39,8 @@ not list all hosts, so pass them with --control-plane and --worker.
 
 An existing file is never overwritten. Use - for standard input or standard output. Exits with 1 if the file was
 written but does not yet pass "kubewright validate".`,
-		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name " +
-			"prod\n" +
+		Example: "  kubewright import cluster.yml\n" +
+			"  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: func(c *cobra.Command, args []string) error {

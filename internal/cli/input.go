@@ -33,8 +33,8 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	var err error
 	if in.content, err = readFile(c, in.name); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
-			return in, cmdline.Usagef(
-				"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"",
+			return in, cmdline.Usagef("%s not found in the current directory; "+
+				"specify a cluster file, or create one with \"kubewright init\"",
 				clusterFile)
 		}
 		return in, cmdline.Usage(err)

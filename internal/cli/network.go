@@ -83,8 +83,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			}
 			if len(without) > 0 {
 				return failedError{fmt.Errorf("some routes are missing: %s; run the command again when these "+
-					"nodes are ready",
-					strings.Join(without, "; "))}
+					"nodes are ready", strings.Join(without, "; "))}
 			}
 			return nil
 		},

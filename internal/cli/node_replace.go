@@ -21,8 +21,8 @@ contacted.
 
 Without --as, the new machine takes over the old name. Shut the old machine down first, because Kubewright does not
 stop it.`,
-		Example: "  kubewright node replace cp2 192.0.2.14 --as cp4\n  kubewright node replace worker07 " +
-			"198.51.100.37\n" +
+		Example: "  kubewright node replace cp2 192.0.2.14 --as cp4\n" +
+			"  kubewright node replace worker07 198.51.100.37\n" +
 			"  kubewright node replace cp2 192.0.2.14 --as cp4 --apply",
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {

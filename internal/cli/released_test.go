@@ -99,8 +99,7 @@ func fileFields(t *testing.T) []string {
 func jsonOutputs() map[string]any {
 	return map[string]any{
 		"apply": event.Event{}, "plan": report.PlanJSON(&plan.Plan{}), "status": status.Status{},
-		"check":     doctor.Checks{},
-		"doctor":    doctor.Diagnosis{},
+		"check": doctor.Checks{}, "doctor": doctor.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
 		"certificates": status.CertificateList{}, "explain": report.Field{}, "import": importer.Report{},
@@ -143,8 +142,7 @@ func TestReleasedInterfaces(t *testing.T) {
 		outputs = append(outputs, fields(command+" ", reflect.TypeOf(value), nil)...)
 	}
 	for name, has := range map[string][]string{"commands": commandLine(newRoot(dependencies{})),
-		"cluster-file": fileFields(t),
-		"output":       outputs} {
+		"cluster-file": fileFields(t), "output": outputs} {
 		file := filepath.Join("testdata", "released", name+".txt")
 		slices.Sort(has)
 		has = slices.Compact(has)

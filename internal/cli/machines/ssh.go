@@ -51,8 +51,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 					set.Name(), name, f.setFlag())
 			case list[i].State != machines.Running:
 				return fmt.Errorf("machine %s is %s; to start it, run: kubewright machines start %s%s", name,
-					list[i].State, name,
-					f.setFlag())
+					list[i].State, name, f.setFlag())
 			}
 			// Do not use the command's context: Ctrl-C is meant for ssh, which forwards it to the machine.
 			ssh := exec.Command("ssh", append([]string{"-F", set.SSHConfig(), "-l", login, name}, args...)...)

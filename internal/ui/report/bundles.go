@@ -83,8 +83,7 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 			}
 		case bundle.Packages:
 			repositories = append(repositories,
-				[]string{p.Name, fmt.Sprint(len(p.Blobs) - 1), ui.Bytes(bytes), p.Source,
-					p.Choice})
+				[]string{p.Name, fmt.Sprint(len(p.Blobs) - 1), ui.Bytes(bytes), p.Source, p.Choice})
 			for _, blob := range p.Blobs {
 				if packages && blob.MediaType != bundle.RepositoryLayer {
 					repositories = append(repositories, []string{"  " + blob.Title, blob.Version, ui.Bytes(blob.Size),

@@ -29,8 +29,7 @@ func hasVolumes(o backup.Objects) bool {
 func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n",
-		r.Backup.Cluster,
-		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
+		r.Backup.Cluster, r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
 	if r.Again {
 		b.WriteString("Resuming an interrupted restore from this backup.\n")
 	}

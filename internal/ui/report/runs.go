@@ -19,8 +19,7 @@ func Run(out io.Writer, id string, r run.Report) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
 	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"),
-		words.Count(r.Done, "step"),
-		r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
+		words.Count(r.Done, "step"), r.Failed, r.Skipped, words.Count(r.Rounds, "round"))
 	for _, v := range r.Failures {
 		fmt.Fprintln(w, ui.Line(v))
 	}
