@@ -238,7 +238,8 @@ func TestPool(t *testing.T) {
 	}
 	// The pool switches from a failing server to one that is ready.
 	a.SetFailure(func(*http.Request) *kubetest.Failure {
-		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "etcd has no leader"}
+		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable,
+			Message: "etcd has no leader"}
 	})
 	if _, err := first.Get(t.Context(), ref); err == nil {
 		t.Fatal("the request did not fail")

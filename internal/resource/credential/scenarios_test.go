@@ -287,8 +287,8 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"kubelet.conf: absent → present"}},
 	{Name: "kubelet's identity that it cannot renew", Resource: kubeletID,
 		Changes: []string{"kubelet.conf (it does not refer to the certificate that the kubelet renews)"},
-		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "cp1", 0), func(t *testing.T, m *hosttest.Machine,
-			env *resource.Env) {
+		Machine: resourcetest.All(withCA, kubeletPair(resourcetest.Ours, "cp1", 0), func(t *testing.T,
+			m *hosttest.Machine, env *resource.Env) {
 			put(resourcetest.KubeletConf, 0o600, kubeconfig("kubernetes", server, "system:node:cp1",
 				resourcetest.Ours().Certificate, embedded("a", "b")))(t, m, env)
 		})},

@@ -1,6 +1,6 @@
-// Package hosttest provides an in-memory machine for tests, with files, systemd, a kernel and programs on which resources
-// act as on a real host. Thousands of machines fit in one process. A machine outlives its agents, so the next agent
-// finds what a killed one left behind. The package knows nothing about clusters or agents.
+// Package hosttest provides an in-memory machine for tests, with files, systemd, a kernel and programs on which
+// resources act as on a real host. Thousands of machines fit in one process. A machine outlives its agents, so the next
+// agent finds what a killed one left behind. The package knows nothing about clusters or agents.
 package hosttest
 
 import (

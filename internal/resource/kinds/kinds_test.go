@@ -93,7 +93,8 @@ func TestAPITravels(t *testing.T) {
 		configMap, kubeapi.Objects{API: api, Component: "dns", Keep: []string{"x"}}, kubeapi.BootstrapToken{API: api},
 		kubeapi.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
 			Taints: []kubeapi.NodeTaint{{Key: "a", Effect: "NoSchedule"}}},
-		kubeapi.Drain{API: api, Node: "m1", Timeout: time.Minute}, kubeapi.Cordon{API: api, Node: "m1", Cordoned: true},
+		kubeapi.Drain{API: api, Node: "m1", Timeout: time.Minute},
+		kubeapi.Cordon{API: api, Node: "m1", Cordoned: true},
 		kubeapi.NodeAbsent{API: api, Name: "m1"},
 	} {
 		e, err := resource.Encode(r)

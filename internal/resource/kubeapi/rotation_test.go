@@ -117,10 +117,12 @@ func TestTokenSecrets(t *testing.T) {
 		strings.Contains(err.Error(), "its content") {
 		t.Error(err)
 	}
-	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "new"}, kubeapi.Holders{Secrets: []string{"a/fixed"}})
+	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "new"},
+		kubeapi.Holders{Secrets: []string{"a/fixed"}})
 	a.SetFailure(nil)
 	converges(t, env, r)
-	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "next"}, kubeapi.Holders{Secrets: []string{"a/new"}})
+	checkReport(t, env, kubeapi.HoldersReport{API: api, KeyID: "next"},
+		kubeapi.Holders{Secrets: []string{"a/new"}})
 }
 
 func TestPodTokens(t *testing.T) {

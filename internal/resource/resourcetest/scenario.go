@@ -46,7 +46,9 @@ func Write(path, content string) func(*testing.T, *hosttest.Machine, *resource.E
 }
 
 // All combines several setup functions.
-func All(steps ...func(*testing.T, *hosttest.Machine, *resource.Env)) func(*testing.T, *hosttest.Machine, *resource.Env) {
+func All(
+	steps ...func(*testing.T, *hosttest.Machine, *resource.Env),
+) func(*testing.T, *hosttest.Machine, *resource.Env) {
 	return func(t *testing.T, m *hosttest.Machine, env *resource.Env) {
 		for _, s := range steps {
 			s(t, m, env)

@@ -1,7 +1,7 @@
-// Package kubetest provides an in-memory Kubernetes API server for tests, served over TLS. It stores, applies and patches
-// objects, evicts Pods, and injects failures. It does no defaulting or validation: an applied object is merged into the
-// stored one, and lists are replaced as a whole. It tracks the fields that each manager applied, and removes those that
-// the manager no longer applies.
+// Package kubetest provides an in-memory Kubernetes API server for tests, served over TLS. It stores, applies and
+// patches objects, evicts Pods, and injects failures. It does no defaulting or validation: an applied object is merged
+// into the stored one, and lists are replaced as a whole. It tracks the fields that each manager applied, and removes
+// those that the manager no longer applies.
 package kubetest
 
 import (
