@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
@@ -49,10 +50,10 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	}
 	var agents sync.WaitGroup
 	c.connect = func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
-		client, server := net.Pipe()
+		client, there := net.Pipe()
 		agents.Go(func() {
 			// Ignore the agent's error, because the command under test sees it through the connection.
-			_ = agent.Serve(context.Background(), server, agent.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
+			_ = server.Serve(context.Background(), there, server.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
 		})
 		return client, nil
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -108,7 +109,7 @@ func newSingleHost(t *testing.T) *singleHost {
 			here, there := net.Pipe()
 			serving.Go(func() {
 				// a failure shows up in the test's results
-				_ = agent.Serve(context.Background(), there, agent.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
+				_ = server.Serve(context.Background(), there, server.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
 			})
 			return here, nil
 		},

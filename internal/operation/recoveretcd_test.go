@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
@@ -80,7 +81,7 @@ func (l *lostQuorum) open(t *testing.T) *engine.Session {
 			}
 			here, there := net.Pipe()
 			l.serving.Go(func() {
-				_ = agent.Serve(context.Background(), there, agent.ServeOptions{Env: *m.Env(nil), Lock: anyLock{},
+				_ = server.Serve(context.Background(), there, server.ServeOptions{Env: *m.Env(nil), Lock: anyLock{},
 					Facts: func(_ context.Context, env *resource.Env) (facts.Host, error) {
 						return facts.Host{Hostname: h.Name, Clock: env.Kernel.Now(),
 							Identity: facts.Identity{Machine: "machine of " + h.Name, Cluster: "x",

@@ -34,6 +34,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -433,7 +434,8 @@ func (m *manyHosts) connect(_ context.Context, host v1alpha1.Host, _ func(string
 func (m *manyHosts) agent(name string, stream io.ReadWriteCloser) {
 	h := m.machines[name]
 	// Ignore the agent's error: the session sees it through the stream.
-	_ = agent.Serve(context.Background(), stream, agent.ServeOptions{Env: *h.machine.Env(nil), Facts: h.look, Lock: h})
+	_ = server.Serve(context.Background(), stream, server.ServeOptions{Env: *h.machine.Env(nil), Facts: h.look,
+		Lock: h})
 }
 
 func (h *manyHost) look(_ context.Context, env *resource.Env) (facts.Host, error) {

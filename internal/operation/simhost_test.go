@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
@@ -180,7 +181,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	h.fleet.running.Go(func() {
 		env := h.machine.Env(nil)
 		// Ignore the agent's error: the run sees it through the connection, if that still works.
-		_ = agent.Serve(ctx, there, agent.ServeOptions{
+		_ = server.Serve(ctx, there, server.ServeOptions{
 			Env: resource.Env{Files: agentFiles{env.Files, a}, Systemd: agentSystemd{env.Systemd, a},
 				Kernel: agentKernel{env.Kernel, a}, Exec: env.Exec, CRI: env.CRI, Measure: env.Measure},
 			Facts: h.facts, Lock: a,

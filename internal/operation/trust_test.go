@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -26,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
@@ -62,7 +62,7 @@ func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.
 			here, there := net.Pipe()
 			go func() {
 				// the agent stops when the session ends
-				_ = agent.Serve(t.Context(), there, agent.ServeOptions{Env: *env,
+				_ = server.Serve(t.Context(), there, server.ServeOptions{Env: *env,
 					Facts: func(context.Context, *resource.Env) (facts.Host, error) { return at[h.Address], nil }})
 			}()
 			return here, err
