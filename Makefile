@@ -69,7 +69,7 @@ demo: demo-packages build ## bring up a highly available cluster on five local m
 .PHONY: test
 test: test-packages build lint bundles ## run the tests that every change must pass (root)
 	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long ./test/repository ./tools/...
-	$(GOENV) $(GO) test ./internal/converge -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
+	$(GOENV) $(GO) test ./internal/cluster/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 	@for m in $(OWN_MODULES); do $(GO) test -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) test -count=1 -timeout $(E2E_TIMEOUT) $(E2E_FLAGS) ./test/e2e -run '^(TestApply|TestCluster)$$'
 
@@ -90,7 +90,7 @@ test-long: bin/long-tests ## run all long tests, or TESTS='TestA TestB' (root)
 
 .PHONY: bench
 bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines to SSH, back to fresh, down; host preparation, also by Ansible; clusters, also by kubeadm
-	$(GO) test -run='^$$' -bench=. -benchtime=1x -count=1 -timeout 60m ./internal/converge
+	$(GO) test -run='^$$' -bench=. -benchtime=1x -count=1 -timeout 60m ./internal/operation
 	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
 	$(GO) test -run='^$$' -bench=. -benchtime=5x -count=1 -timeout 480m ./test/e2e
 

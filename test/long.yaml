@@ -22,10 +22,14 @@ setups:
 # Names for sets of paths, for use in covers.
 areas:
   all: [api, cmd, internal, distro, go.mod]
-  engine: [internal/engine/run, internal/engine/plan, internal/client/agent, internal/converge, internal/cluster/timing]
+  agent: [cmd, internal/client/agent, internal/host/command, internal/host/gather, internal/host/lock,
+    internal/host/owned, internal/host/server]
+  engine: [internal/engine, internal/operation, internal/inspect, internal/component/all, internal/component/shared,
+    internal/cluster, internal/client/agent, internal/host/gather, internal/host/server]
   bundle: [internal/bundle, distro]
   hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
-    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/client/agent]
+    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/client/agent,
+    internal/host/gather, internal/host/owned, internal/host/server]
   nodes: [internal/component/kubelet, internal/component/node, internal/component/leave, internal/resource/kubeapi,
     internal/client/kube]
   etcd: [internal/component/etcd, internal/component/controlplane, internal/resource/etcdmember,
@@ -34,10 +38,14 @@ areas:
   network: [internal/component/network, internal/component/kubeproxy, internal/component/addon, distro/calico,
     distro/flannel, distro/coredns]
   runtime: [internal/component/runtime, internal/resource/container, distro/containerd, distro/cri-o, distro/docker]
-  registry: [internal/host/registry, internal/component/registry, internal/component/loadbalancer, distro/registry]
-  backup: [internal/host/backup, internal/component/backups, internal/converge]
-  renewal: [internal/host/renewal, internal/component/renewals, internal/cluster/pki, internal/resource/credential, internal/cluster/timing]
-  keys: [internal/cluster/rotation, internal/cluster/pki, internal/component/authority, internal/resource/credential, internal/converge]
+  registry: [internal/host/registry, internal/component/registry, internal/component/loadbalancer, distro/registry,
+    internal/host/command]
+  backup: [internal/host/backup, internal/component/backups, internal/host/command, internal/engine,
+    internal/operation, internal/cluster/keyring]
+  renewal: [internal/host/renewal, internal/component/renewals, internal/cluster/pki, internal/resource/credential,
+    internal/host/command, internal/cluster/timing]
+  keys: [internal/cluster/rotation, internal/cluster/pki, internal/cluster/keyring, internal/component/authority,
+    internal/resource/credential, internal/engine, internal/operation]
 
 # name       a function in test/e2e, or any name if run is set
 # run        a shell command, for a test that is not in test/e2e
@@ -51,10 +59,12 @@ tests:
     run: go test -race -count=3 -timeout 60m ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
     covers: [all]
   - name: simulation
-    run: go test -count=1 -timeout 60m -run 'TestSimulation|TestUpgradeOfFleets' ./internal/converge -fleets=10000 -upgrades=10000
+    run: >-
+      go test -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
+      go test -count=1 -timeout 60m -run TestUpgradeOfFleets ./internal/component/all -upgrades=10000
     covers: [engine]
   - name: failures
-    run: go test -count=1 -timeout 60m -run TestFailures ./internal/converge -exhaustive
+    run: go test -count=1 -timeout 60m -run TestFailures ./internal/operation -exhaustive
     covers: [engine, internal/component]
   - name: fuzz
     run: hack/fuzz.sh 1m
@@ -96,7 +106,7 @@ tests:
   - name: TestAuthorize
     covers: [internal/client/ssh, test/e2e/authorize_test.go]
   - name: TestLaunch
-    covers: [internal/client/ssh, internal/client/agent, test/e2e/launch_test.go]
+    covers: [internal/client/ssh, agent, test/e2e/launch_test.go]
   - name: TestPackagesReplace
     needs: [bundles]
     covers: [internal/resource/ospackage, internal/component/timesync, test/e2e/packages_test.go]
