@@ -1,19 +1,15 @@
 package doctor
 
 import (
-	"encoding/json"
 	"errors"
+	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -21,11 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/measure"
-	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -44,10 +37,10 @@ type measured struct {
 
 func newMeasured(t *testing.T) *measured {
 	t.Helper()
-	w := status.newWorld(t)
+	c := inspecttest.Cluster(t, "")
 	m := &measured{
-		surveyResult: surveyResult{cluster: w.cluster, now: status.statusNow, hosts: w.hosts, missing: w.missing,
-			all:   all.Input{}.contents(),
+		surveyResult: surveyResult{cluster: c, now: inspecttest.Now(), hosts: inspecttest.Hosts(c),
+			missing: map[string]string{}, all: all.Declared(),
 			found: map[string]resource.Found{}, lost: map[string]string{}, plan: &plan.Plan{}},
 		syncs: map[string]measure.Syncs{}, rooms: map[string][]measure.Room{},
 		listeners: map[string][]measure.Listener{}, servers: map[string][]measure.NameServer{},
@@ -177,32 +170,8 @@ func TestChecks(t *testing.T) {
 			if got.Ready != c.ready {
 				t.Errorf("ready is %t", got.Ready)
 			}
-			golden(t, "check-"+c.name+".json", got)
+			inspecttest.Golden(t, "check-"+c.name+".json", got)
 		})
-	}
-}
-
-func golden(t *testing.T, name string, v any) {
-	t.Helper()
-	got, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	got = append(got, '\n')
-	file := filepath.Join("testdata", name)
-	if *status.update {
-		if err := os.WriteFile(file, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatalf("%v; go test -update writes it", err)
-	}
-	var is, was any // ignore the order of fields
-	if json.Unmarshal(got, &is) != nil || json.Unmarshal(want, &was) != nil || !reflect.DeepEqual(is, was) {
-		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
-			strings.Join(resource.DiffLines(string(want), string(got)), "\n"))
 	}
 }
 
@@ -235,11 +204,7 @@ func TestShortPaths(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMeasured(t)
 			spec := *m.cluster.Cluster
-			parsed, err := v1alpha1.Parse("cluster.yaml", []byte(status.statusFile+c.file+"\n"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			spec.Network = parsed.Network
+			spec.Network = inspecttest.Cluster(t, c.file).Network
 			m.cluster = &cluster.Cluster{Cluster: &spec}
 			c.path.To = netip.MustParseAddr("10.0.0.11")
 			m.paths["w1"] = []measure.Path{c.path}
@@ -301,11 +266,7 @@ func TestSizes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMeasured(t)
-			spec, err := v1alpha1.Parse("cluster.yaml", []byte(status.statusFile+c.file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			m.cluster, m.nodes = &cluster.Cluster{Cluster: spec}, c.nodes
+			m.cluster, m.nodes = inspecttest.Cluster(t, c.file), c.nodes
 			f := facts.Host{CPUs: 32, Memory: c.memory}
 			m.hosts[c.host] = f
 			m.syncs[c.host] = measure.Syncs{Dir: "/var/lib", Size: c.disk, Count: 300}
@@ -346,12 +307,8 @@ func TestClocks(t *testing.T) {
 			others: time.Hour, kept: true, want: Warn},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w, m := status.newWorld(t), newMeasured(t)
-			spec, err := v1alpha1.Parse("cluster.yaml", []byte(status.statusFile+c.file+"\n"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			m.cluster = &cluster.Cluster{Cluster: spec}
+			m := newMeasured(t)
+			m.cluster = inspecttest.Cluster(t, c.file)
 			for name, f := range m.hosts {
 				f.SetClock, f.Clocks, f.ClockOffset = true, []string{"chrony.service"}, c.others
 				if name == "w1" {
@@ -367,7 +324,7 @@ func TestClocks(t *testing.T) {
 			if c.noPlan != "" {
 				m.plan, m.noPlan = nil, c.noPlan
 			}
-			d := m.survey().diagnosis(w.look())
+			d := m.survey().diagnosis(recordedStatus(t, "well"))
 			got := Pass
 			for _, k := range d.Checks.Checks {
 				if k.Name == checkClock && k.Outcome != Pass {
@@ -454,128 +411,42 @@ func TestOthers(t *testing.T) {
 	}
 }
 
-func TestDiagnosis(t *testing.T) {
-	manifest := plan.ResourceChange{Resource: resource.ID{Kind: "file",
-		Name: "/etc/kubernetes/manifests/kube-scheduler.yaml"}, Action: plan.Update,
-		Changes: []resource.Change{{What: "content", Lines: []string{"@@ line 1 @@", "-a", "+b"}, Disturbs: true}}}
+// The virtual IP is probed for conflicts only if no host of the cluster can be holding it.
+func TestAskedForTheFloatingAddress(t *testing.T) {
+	const vipEndpoint, external = "{kind: keepalived, address: 10.0.0.10}", "{kind: external, address: 10.0.0.10}"
+	none := facts.Host{}
+	all := map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none, "w1": none, "w2": none}
+	held := maps.Clone(all)
+	held["cp3"] = facts.Host{Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.10")}}
 	for _, c := range []struct {
-		name   string
-		breaks func(w *status.world, m *measured)
+		name, endpoint, host string
+		hosts                map[string]facts.Host
+		missing              map[string]string
+		asked                int
 	}{
-		{"well", func(*status.world, *measured) {}},
-		{"one-cause", func(w *status.world, m *measured) {
-			w.pods["cp2"][2].Unhealthy = "container kube-scheduler of kube-scheduler exited with code 1: unknown " +
-				"flag: --broken"
-			m.change("cp2", "control plane", manifest)
-		}},
-		// Unknown results are reported as unknown, not as causes. Here, pings go unanswered and the workstation's own
-		// clock is off.
-		{"not-known", func(_ *status.world, m *measured) {
-			for name := range m.paths {
-				for i := range m.paths[name] {
-					m.paths[name][i] = measure.Path{To: m.paths[name][i].To}
-				}
-			}
-			m.failed["w1"] = kernelLog.ID()
-			m.failed["w2"] = kernel.ConflictsReport{}.ID()
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindClock,
-				Message: "the clock of this computer is 9s behind those of most hosts", Remedy: "Set it"}}
-		}},
-		{"many", func(w *status.world, m *measured) {
-			w.makeUnreachable("cp3")
-			w.pods["cp2"][2].Unhealthy = "container kube-scheduler of kube-scheduler exited with code 1: unknown " +
-				"flag: --broken"
-			w.members["cp2"] = etcd.Status{Unhealthy: "no space left on device"}
-			w.unhealthy["w1"]["unit-active kubelet.service"] = "kubelet.service is activating: running with swap on " +
-				"is not supported"
-			w.certs["w2"][1].Until = status.statusNow.AddDate(0, 0, -2)
-			w.addons["rollout Deployment kube-system/coredns"] = "Deployment kube-system/coredns: 0 of 2 Pods are " +
-				"available; Pod coredns-1: ImagePullBackOff"
-			m.missing["cp3"] = w.missing["cp3"]
-			m.change("cp2", "control plane", manifest)
-			m.change("w1", "host", plan.ResourceChange{Resource: kernel.Swap{}.ID(), Action: plan.Update,
-				Changes: []resource.Change{{What: "active", Old: "/swap", New: "off"}}})
-			m.change("w1", "host", plan.ResourceChange{Resource: resource.ID{Kind: "file", Name: "/etc/gone"},
-				Action: plan.Create, Changes: []resource.Change{{What: "present", Lines: []string{"+x"}}}})
-			m.rooms["cp2"] = []measure.Room{{Dir: "/", Size: 20 << 30}}
-			m.syncs["cp1"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
-			m.paths["w1"][0].Carries = 1400
-			m.servers["w2"] = []measure.NameServer{{Address: "10.0.0.53", Why: "i/o timeout"}}
-			f := m.hosts["cp1"]
-			f.NameServers = nil // which may be intentional
-			m.hosts["cp1"] = f
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindClock, Host: "w1", Message: "it is 9s behind",
-				Remedy: "Set it", Blocks: true}}
-			m.plan.Steps = append(m.plan.Steps,
-				plan.StepChange{Step: plan.Step{StepID: plan.StepID{Host: "w1", Name: "host"}}, Blocked: []plan.Remark{
-					{Resource: kernel.Module{Name: "vxlan"}.ID(), Text: "this kernel has none"},
-					{Resource: files.File{Path: "/etc/x"}.ID(), Text: "its directory is read-only"}}})
-			m.kernel["w2"] = []kernel.Complaint{{Kind: kernel.OutOfMemory, Times: 3,
-				Last: "oom-kill:constraint=CONSTRAINT_NONE"}, {Kind: kernel.TooManyFlows, Times: 1,
-				Last: "nf_conntrack: table full"}}
-		}},
-		// Missing configuration on a host that was never prepared is not reported as configuration drift.
-		{"no-cluster", func(w *status.world, m *measured) {
-			for name, f := range w.hosts {
-				f.Identity.Cluster, f.Kubernetes = "", facts.Kubernetes{}
-				w.hosts[name], m.hosts[name] = f, f
-			}
-			m.change("cp2", "control plane", manifest)
-			w.stopAPI()
-		}},
+		{"no host holds it", vipEndpoint, "cp1", all, nil, 1},
+		{"a host holds it", vipEndpoint, "cp1", held, nil, 0},
+		{"a host is unreachable", vipEndpoint, "cp1", all, map[string]string{"cp2": "x"}, 0},
+		{"not a VRRP host", vipEndpoint, "w1", all, nil, 0},
+		{"another kind", external, "cp1", all, nil, 0},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			w, m := status.newWorld(t), newMeasured(t)
-			c.breaks(w, m)
-			m.hosts = intersect(m.hosts, w.hosts)
-			d := m.survey().diagnosis(w.look())
-			d.Status, d.Checks = status.Status{}, Checks{} // the status and the checks have their own tests
-			golden(t, "diagnosis-"+c.name+".json", d)
-		})
-	}
-}
-
-// A missing image explains a static Pod that has no containers.
-func TestMissingImage(t *testing.T) {
-	const name = "registry.k8s.io/kube-scheduler:v1.37.1"
-	images := containerd.Images{Images: []containerd.Image{{Name: name, Manifest: "sha256:1"}}}
-	const missing, byHand = "images are missing", "something was changed by hand, or is not as it was"
-	for _, c := range []struct {
-		name   string
-		found  resource.Observed
-		action plan.Action
-		want   string // the expected cause, in addition to the slow disk
-		is     bool   // whether the expected cause explains the failing Pod
-	}{
-		{"one is missing", resource.Observed{State: resource.Present}, plan.Update, missing, true},
-		{"all are missing", resource.Observed{State: resource.Absent}, plan.Create, missing, true},
-		{"the image is incomplete",
-			resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:1",
-				name + " state": "incomplete"}}, plan.Update, missing, true},
-		{"the image differs", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:2"}},
-			plan.Update, byHand, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			w, m := status.newWorld(t), newMeasured(t)
-			w.pods["cp2"][2].Unhealthy = "no container of kube-scheduler was started yet; " + container.MaybeNoImage
-			m.syncs["cp2"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
-			m.change("cp2", "images", plan.ResourceChange{Resource: images.ID(), Action: c.action,
-				Changes: images.Diff(c.found)})
-			d := m.survey().diagnosis(w.look())
-			if len(d.Causes) != 2 || d.Causes[1].Name != c.want || (len(d.Causes[1].Explains) == 1) != c.is {
-				t.Errorf("got causes %+v; want the second to be %s, explaining the Pod: %t", d.Causes, c.want,
-					c.is)
-			}
-		})
-	}
-}
-
-// intersect deletes the hosts that are not in the second map from the first map, and returns the first map.
-func intersect(a, b map[string]facts.Host) map[string]facts.Host {
-	for name := range a {
-		if _, there := b[name]; !there {
-			delete(a, name)
+		v := surveyResult{cluster: inspecttest.Cluster(t, "endpoint: "+c.endpoint), hosts: c.hosts, missing: c.missing}
+		if got := v.unclaimedVIP(*v.cluster.Host(c.host)); len(got) != c.asked {
+			t.Errorf("%s: %v", c.name, got)
 		}
 	}
-	return a
+}
+
+// The port of any component in the list is checked.
+func TestPortOfOneMoreComponent(t *testing.T) {
+	for process, want := range map[string]Outcome{"agent": Pass, "nginx": Fail} {
+		m := newMeasured(t)
+		m.all = append(m.all, component.Component{Ports: func(component.Context, v1alpha1.Host) []component.Port {
+			return []component.Port{component.TCP(9100, "agent")}
+		}})
+		m.listeners["w1"] = []measure.Listener{{Network: "tcp", Port: 9100, Process: process, PID: 9}}
+		if got := m.survey().ports(*m.cluster.Host("w1"), m.hosts["w1"]); got[0].Outcome != want {
+			t.Errorf("%s listens on the component's port, and check reports %+v", process, got)
+		}
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/measure"
-	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -322,23 +320,6 @@ func TestPodNetworkStatus(t *testing.T) {
 		w.probeFrom(namespace, map[string][]TargetKind{"w1": {APITarget}})
 		if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Severity != want {
 			t.Errorf("for a Pod in %s, got findings %+v", namespace, s.Findings)
-		}
-	}
-}
-
-// If the network has a single fault, doctor reports exactly that cause.
-func TestPodNetworkCauses(t *testing.T) {
-	for name, from := range map[string]map[string][]TargetKind{
-		"a firewall keeps Pods from other nodes": {"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}},
-		"Services do not work on some nodes":     {"w1": {APITarget, DNSTarget}, "w2": nil},
-		"the cluster's DNS does not answer Pods": {"w1": {DNSTarget}, "w2": {DNSTarget}},
-	} {
-		w, m := newWorld(t), doctor.newMeasured(t)
-		w.probeFrom("kube-system", from)
-		d := m.survey().diagnosis(w.look())
-		if len(d.Causes) != 1 || d.Causes[0].Name != name ||
-			!reflect.DeepEqual(d.Causes[0].Hosts[:1], []string{"w1"}) || len(d.Unexplained) > 0 {
-			t.Errorf("got causes %+v and unexplained findings %+v; want the cause %s", d.Causes, d.Unexplained, name)
 		}
 	}
 }

@@ -4,13 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/host/measure"
-	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
 // withStaleData gives cp3 stale data of the given etcd member, so that etcd and the API server crash there.
@@ -27,17 +24,6 @@ func (w *world) withStaleData(member string) {
 	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
 	w.pods["cp3"][3].Unhealthy = "container etcd of etcd exited with code 0: no leader"
 	w.pods["cp3"][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
-}
-
-func TestDoctorNamesStaleData(t *testing.T) {
-	w, m := newWorld(t), doctor.newMeasured(t)
-	w.withStaleData("old")
-	m.syncs["cp3"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
-	causes := m.survey().diagnosis(w.look()).Causes
-	if len(causes) != 2 || causes[0].Name != "an etcd member has stale data" || len(causes[0].Explains) != 2 ||
-		len(causes[1].Explains) > 0 {
-		t.Errorf("got %+v; want stale data to explain both crashes, and the slow disk none", causes)
-	}
 }
 
 func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {

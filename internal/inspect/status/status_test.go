@@ -2,7 +2,6 @@ package status
 
 import (
 	"errors"
-	"flag"
 	"slices"
 	"strings"
 	"testing"
@@ -15,148 +14,21 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
-	"github.com/kubewright/kubewright/internal/component/backups"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/runtime"
-	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/host/backup"
-	"github.com/kubewright/kubewright/internal/inspect/doctor"
+	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden files")
-
-const statusFile = `apiVersion: kubewright.dev/v1alpha1
-kind: Cluster
-name: prod
-hosts:
-- {name: cp1, address: 10.0.0.11, internalAddresses: [10.0.0.11], roles: [control-plane]}
-- {name: cp2, address: 10.0.0.12, internalAddresses: [10.0.0.12], roles: [control-plane]}
-- {name: cp3, address: 10.0.0.13, internalAddresses: [10.0.0.13], roles: [control-plane]}
-- {name: w1, address: 10.0.0.21, internalAddresses: [10.0.0.21], roles: [worker]}
-- {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22], roles: [worker]}
-`
-
-var statusNow = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
-
-// world holds the status data of a healthy cluster, which tests then modify.
-type world struct {
-	statusData
-	nodes    []kubeapi.NodeFound
-	requests []kubeapi.RequestFound
-	space    kubeapi.Capacity
-	pods     map[string][]container.StaticPodFound
-	members  map[string]etcd.Status
-	certs    map[string][]credential.CertificateFound
-	saved    etcdmember.BackupsFound // the backups that each control plane reports
-}
-
-func newWorld(t *testing.T) *world {
-	t.Helper()
-	spec, err := v1alpha1.Parse("cluster.yaml", []byte(statusFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &world{
-		statusData: statusData{
-			cluster: &cluster.Cluster{Cluster: spec}, now: statusNow, hosts: map[string]facts.Host{},
-			missing: map[string]string{}, found: map[string]resource.Found{},
-			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, apiHost: "cp1",
-			addons: map[string]string{}, all: all.Input{}.contents(),
-		},
-		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
-		certs: map[string][]credential.CertificateFound{},
-		saved: etcdmember.BackupsFound{Told: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
-			{Time: statusNow.Add(-12 * time.Minute)}, {Time: statusNow.AddDate(0, 0, -3),
-				Test: &backup.Test{Time: statusNow.AddDate(0, 0, -3)}},
-		}},
-	}
-	members := []etcd.Member{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
-	for i, h := range w.cluster.Hosts {
-		plane := i < 3
-		f := facts.Host{Identity: facts.Identity{Machine: h.Name, Cluster: "c"}}
-		w.unhealthy[h.Name] = map[string]string{}
-		w.nodes = append(w.nodes, kubeapi.NodeFound{Name: h.Name, Ready: true, Kubelet: "v1.37.1",
-			Runtime: "containerd://2.4.2"})
-		w.certs[h.Name] = []credential.CertificateFound{
-			{Path: "/etc/kubernetes/pki/ca.crt", Name: "kubernetes", CA: true, From: statusNow.AddDate(-1, 0, 0),
-				Until: statusNow.AddDate(9, 0, 0)},
-			{Path: "/var/lib/kubelet/pki/kubelet-client-current.pem", Name: "system:node:" + h.Name,
-				From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)},
-		}
-		if plane {
-			f.Kubernetes = facts.Kubernetes{
-				API: true, Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": "x", "etcd.yaml": "x"},
-				Etcd:   facts.Etcd{Data: true, Log: true},
-				CAs:    map[string]facts.CA{"ca": {Certificate: "x"}},
-				Shared: map[string]string{credential.EncryptionConfig: "sha256:x"},
-			}
-			for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
-				w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: name, Image: "registry.k8s.io/" +
-					name + ":v1.37.1"})
-			}
-			w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: "etcd",
-				Image: "registry.k8s.io/etcd:3.7.3"})
-			w.members[h.Name] = etcd.Status{ID: members[i].ID, Version: "3.7.3", Leader: "a1", Size: 25 << 20,
-				Quota: 8 << 30, Members: members}
-			w.certs[h.Name] = append(w.certs[h.Name],
-				credential.CertificateFound{Path: "/etc/kubernetes/pki/apiserver.crt", Name: "kube-apiserver",
-					From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)})
-		}
-		w.hosts[h.Name] = f
-	}
-	w.probes.targets.Pods = coreDNS()
-	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
-	return w
-}
-
-// makeUnreachable makes a host unreachable.
-func (w *world) makeUnreachable(host string) {
-	delete(w.hosts, host)
-	w.missing[host] = host + ": dialling 10.0.0.1:22: no route to host"
-}
-
-// stopAPI makes all API servers unready, so that no data from the API is available.
-func (w *world) stopAPI() {
-	for name, f := range w.hosts {
-		f.Kubernetes.API = false
-		w.hosts[name] = f
-	}
-	w.probes = podProbes{why: "no API server is ready"}
-	w.apiHost, w.noAPI = "",
-		"no API server is available: "+strings.Join(engine.NotReadyReasons(w.cluster, w.hosts, w.missing), "; ")
-}
-
-func (w *world) look() Status {
-	for _, h := range w.cluster.Hosts {
-		if _, answered := w.hosts[h.Name]; !answered {
-			continue
-		}
-		var f resource.Found
-		f.Add(credential.CertificatesReport{}.ID(), w.certs[h.Name], nil)
-		if pods := w.pods[h.Name]; pods != nil {
-			f.Add(container.StaticPodsReport{}.ID(), pods, nil)
-			f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), h).ID(), w.members[h.Name], nil)
-			f.Add(backups.Report(w.cluster).ID(), w.saved, nil)
-		}
-		w.found[h.Name] = f
-	}
-	if w.apiHost != "" {
-		w.api.Add(kubeapi.NodesReport{}.ID(), w.nodes, nil)
-		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
-		w.api.Add(kubeapi.CapacityReport{}.ID(), w.space, nil)
-	}
-	return w.status()
-}
 
 // The golden files of TestStatus also pin the JSON fields, which other programs read.
 func TestStatus(t *testing.T) {
@@ -253,7 +125,7 @@ func TestStatus(t *testing.T) {
 			if s.Healthy != c.healthy {
 				t.Errorf("Healthy is %t", s.Healthy)
 			}
-			doctor.golden(t, "status-"+c.name+".json", s)
+			inspecttest.Golden(t, "status-"+c.name+".json", s)
 		})
 	}
 }
@@ -275,56 +147,6 @@ func TestSecondManifests(t *testing.T) {
 		if s.Healthy == c.ours || len(s.Findings) != 1 || string(s.Findings[0].Severity) != c.severe ||
 			s.Findings[0].Remedy != c.remedy {
 			t.Errorf("ours = %t: got Healthy %t and findings %+v", c.ours, s.Healthy, s.Findings)
-		}
-	}
-}
-
-func TestEtcdText(t *testing.T) {
-	for _, c := range []struct {
-		breaks func(w *world)
-		want   string
-	}{
-		{func(*world) {}, "3 of 3 members are healthy; 1 may fail"},
-		{func(w *world) { w.makeUnreachable("cp3") }, "2 of 3 members are healthy, 1 unknown; none of them may fail"},
-		{func(w *world) { w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"} },
-			"2 of 3 members are healthy; none of them may fail"},
-		{func(w *world) {
-			w.members["cp2"], w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"},
-				etcd.Status{Unhealthy: "connection refused"}
-			m := w.members["cp1"]
-			m.Leader = ""
-			w.members["cp1"] = m
-		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
-		// The two unreachable etcd members may have a quorum with each other.
-		{func(w *world) {
-			w.makeUnreachable("cp2")
-			w.makeUnreachable("cp3")
-			m := w.members["cp1"]
-			m.Leader = ""
-			w.members["cp1"] = m
-		}, "quorum unknown: 0 of 3 members are healthy, 2 unknown; a quorum needs 2"},
-		// An etcd learner does not count toward the quorum.
-		{func(w *world) {
-			for name, m := range w.members {
-				m.Members = append(m.Members[:2:2], etcd.Member{ID: "a3", Name: "cp3", Learner: true})
-				if m.Learner = name == "cp3"; m.Learner {
-					m.Members = nil
-				}
-				w.members[name] = m
-			}
-		}, "2 of 2 members are healthy; none of them may fail"},
-		{func(w *world) {
-			w.members["cp1"], w.members["cp2"] = etcd.Status{Unhealthy: "connection refused"},
-				etcd.Status{Unhealthy: "connection refused"}
-			m := w.members["cp3"]
-			m.Learner, m.Members = true, nil
-			w.members["cp3"] = m
-		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
-	} {
-		w := newWorld(t)
-		c.breaks(w)
-		if got := w.look().Etcd.Text(); got != c.want {
-			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
 }
@@ -423,5 +245,50 @@ func TestStatusAsksTheScheduler(t *testing.T) {
 	}
 	if s := w.look(); s.Healthy || s.ControlPlanes[1].Scheduler.State != Unhealthy || len(s.Findings) != 1 {
 		t.Errorf("got %+v and findings %v", s.ControlPlanes[1].Scheduler, s.Findings)
+	}
+}
+
+func TestStatusOfStandaloneControlPlanes(t *testing.T) {
+	w := newWorld(t)
+	w.cluster.ControlPlane.Standalone = true
+	w.nodes = slices.DeleteFunc(w.nodes, func(n kubeapi.NodeFound) bool { return strings.HasPrefix(n.Name, "cp") })
+	s := w.look()
+	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
+		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)
+	}
+	w.unhealthy["cp2"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] = "kubelet.service is failed"
+	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Host != "cp2" {
+		t.Errorf("got findings %v; want one for cp2", s.Findings)
+	}
+}
+
+// An unfinished restore blocks all other changes, and is the only finding in the
+func TestInterruptedRestore(t *testing.T) {
+	w := newWorld(t)
+	f := w.hosts["cp2"]
+	f.Kubernetes.Restoring = &facts.Restoring{ID: "1", Backup: "prod-1"}
+	w.hosts["cp2"] = f
+	w.stopAPI()
+	s := w.look()
+	if s.Healthy || len(s.Findings) != 1 ||
+		!strings.Contains(s.Findings[0].Message, "from backup prod-1 was interrupted") {
+		t.Errorf("got findings %+v", s.Findings)
+	}
+}
+
+// Status runs the probes of any component in the list, and reports their failures.
+func TestStatusOfOneMoreComponent(t *testing.T) {
+	active := systemd.UnitActive{Name: "agent.service"}
+	w := newWorld(t)
+	w.all = append(w.all, component.Component{
+		Probes: func(*cluster.Cluster, v1alpha1.Host) []resource.Probe { return []resource.Probe{active} }})
+	_, asked := w.all.Health(w.cluster, *w.cluster.Host("w1"))
+	if !slices.ContainsFunc(asked, func(p resource.Probe) bool { return p.ID() == active.ID() }) {
+		t.Errorf("status does not run its probe: %v", asked)
+	}
+	const why = "agent.service is failed"
+	w.unhealthy["w1"][active.ID().String()] = why
+	if s := w.look(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Host != "w1" || s.Findings[0].Message != why {
+		t.Errorf("status does not show its failed probe: %v", s.Findings)
 	}
 }

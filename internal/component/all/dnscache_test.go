@@ -1,4 +1,4 @@
-package status
+package all_test
 
 import (
 	"slices"

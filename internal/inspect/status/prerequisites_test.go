@@ -1,33 +1,20 @@
-package preflight
+package status
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-// findsOnly fails the test unless the status has one finding for each text.
-func (w *status.world) findsOnly(t *testing.T, healthy bool, texts ...string) {
-	t.Helper()
-	has := func(f plan.Finding, text string) bool { return strings.Contains(f.String(), text) }
-	if s := w.look(); s.Healthy != healthy || !slices.EqualFunc(s.Findings, texts, has) {
-		t.Errorf("healthy is %t with %v; want %t with %q", s.Healthy, s.Findings, healthy, texts)
-	}
-}
-
 func TestStatusWithoutPlugin(t *testing.T) {
-	w := status.newWorld(t)
+	w := newWorld(t)
 	w.cluster.Network.Plugin, w.cluster.Network.MTU = v1alpha1.NoPlugin, 1400
 	for i := range w.nodes {
 		w.nodes[i].Ready, w.nodes[i].Why = false, "reason:NetworkPluginNotReady"
 	}
 	w.addons["rollout Deployment kube-system/coredns"] = "0 of 2 Pods are available"
 	w.findsOnly(t, false, "Pod CIDR 10.244.0.0/16; Service CIDR 10.96.0.0/16; Pod MTU 1400\n")
-	if s := w.look(); s.Nodes[0].State != status.Unhealthy {
+	if s := w.look(); s.Nodes[0].State != Unhealthy {
 		t.Errorf("a node without a plugin is %s", s.Nodes[0].State)
 	}
 	w.nodes[4].Why = "Kubelet stopped posting"
@@ -36,7 +23,7 @@ func TestStatusWithoutPlugin(t *testing.T) {
 }
 
 func TestStatusWithoutCloudController(t *testing.T) {
-	w := status.newWorld(t)
+	w := newWorld(t)
 	w.cluster.CloudProvider, w.nodes[3].Uninitialized = "external", true
 	w.findsOnly(t, false, "w1: no Pods are scheduled on the node")
 	for i := range w.nodes {

@@ -1,14 +1,13 @@
-package preflight
+package status
 
 import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 func TestUnenforcedPolicies(t *testing.T) {
-	w := status.newWorld(t)
+	w := newWorld(t)
 	w.probes.targets.Policies = []string{"a/p"}
 	w.findsOnly(t, true, "NetworkPolicies, such as a/p, are not enforced")
 	w.cluster.Network.Plugin = v1alpha1.NoPlugin

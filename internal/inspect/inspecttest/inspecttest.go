@@ -1,0 +1,88 @@
+// Package inspecttest provides the cluster and the golden files that the tests of status and doctor share.
+package inspecttest
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+const clusterFile = `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: prod
+hosts:
+- {name: cp1, address: 10.0.0.11, internalAddresses: [10.0.0.11], roles: [control-plane]}
+- {name: cp2, address: 10.0.0.12, internalAddresses: [10.0.0.12], roles: [control-plane]}
+- {name: cp3, address: 10.0.0.13, internalAddresses: [10.0.0.13], roles: [control-plane]}
+- {name: w1, address: 10.0.0.21, internalAddresses: [10.0.0.21], roles: [worker]}
+- {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22], roles: [worker]}
+`
+
+// Now returns the time at which the cluster is inspected.
+func Now() time.Time { return time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC) }
+
+// Cluster returns the cluster of three control planes and two workers, with the given text appended to its file.
+func Cluster(t *testing.T, more string) *cluster.Cluster {
+	t.Helper()
+	spec, err := v1alpha1.Parse("cluster.yaml", []byte(clusterFile+more))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &cluster.Cluster{Cluster: spec}
+}
+
+// Hosts returns the facts of the hosts of a healthy cluster.
+func Hosts(c *cluster.Cluster) map[string]facts.Host {
+	hosts := map[string]facts.Host{}
+	for _, h := range c.Hosts {
+		f := facts.Host{Identity: facts.Identity{Machine: h.Name, Cluster: "c"}}
+		if c.RunsStaticPods(h) {
+			f.Kubernetes = facts.Kubernetes{
+				API: true, Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": "x", "etcd.yaml": "x"},
+				Etcd:   facts.Etcd{Data: true, Log: true},
+				CAs:    map[string]facts.CA{"ca": {Certificate: "x"}},
+				Shared: map[string]string{credential.EncryptionConfig: "sha256:x"},
+			}
+		}
+		hosts[h.Name] = f
+	}
+	return hosts
+}
+
+// Golden compares v, as JSON, with a file in testdata. With -update, it first rewrites the file.
+func Golden(t *testing.T, name string, v any) {
+	t.Helper()
+	got, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got = append(got, '\n')
+	file := filepath.Join("testdata", name)
+	if *update {
+		if err := os.WriteFile(file, got, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatalf("%v; go test -update writes it", err)
+	}
+	var is, was any // ignore the order of fields
+	if json.Unmarshal(got, &is) != nil || json.Unmarshal(want, &was) != nil || !reflect.DeepEqual(is, was) {
+		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
+			strings.Join(resource.DiffLines(string(want), string(got)), "\n"))
+	}
+}

@@ -1,0 +1,90 @@
+package status
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const external = "{kind: external, address: 10.0.0.10}"
+
+const vipEndpoint = "{kind: keepalived, address: 10.0.0.10}"
+
+func TestStatusOfAnExternalEndpoint(t *testing.T) {
+	const way = "http-answers 10.0.0.10:6443"
+	for _, c := range []struct {
+		name, endpoint string
+		unhealthy      map[string]map[string]string
+		ways           []BalancerStatus
+		balancers      int
+	}{
+		{"well", external, nil, []BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Healthy}}, 0},
+		{"unreachable from one host", external, map[string]map[string]string{"w2": {way: "no route to host"}},
+			[]BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Unhealthy, Why: "no route to host"}}, 0},
+		{"only for users", "{kind: external, address: 10.0.0.10, local: true}", nil,
+			[]BalancerStatus{
+				{Host: "cp1", State: Healthy}, {Host: "cp2", State: Healthy}, {Host: "cp3", State: Healthy}}, 2},
+		{"none", "{}", nil, nil, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			model := inspecttest.Cluster(t, "endpoint: "+c.endpoint)
+			v := statusData{cluster: model, unhealthy: c.unhealthy, hosts: map[string]facts.Host{},
+				found: map[string]resource.Found{}}
+			for _, h := range model.Hosts {
+				v.hosts[h.Name] = facts.Host{}
+				_, probes := all.Declared().Health(model, h)
+				asks := slices.ContainsFunc(probes, func(p resource.Probe) bool { return p.ID().String() == way })
+				if told := slices.ContainsFunc(c.ways, func(w BalancerStatus) bool {
+					return w.Host == h.Name
+				}); asks != told {
+					t.Errorf("%s runs the probe: %t, and appears in the status: %t", h.Name, asks, told)
+				}
+			}
+			s := v.endpoint()
+			if !slices.Equal(s.Paths, c.ways) || len(s.Balancers) != c.balancers {
+				t.Errorf("got %+v", s)
+			}
+		})
+	}
+}
+
+// Status shows the holder of the virtual IP, and reports an error if there is none or more than one.
+func TestVRRPHosts(t *testing.T) {
+	has := facts.Host{Identity: facts.Identity{Cluster: "c"}, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.10")}}
+	none := facts.Host{Identity: facts.Identity{Cluster: "c"}}
+	for _, c := range []struct {
+		name    string
+		hosts   map[string]facts.Host
+		holders []string
+		wrong   string
+	}{
+		{"one", map[string]facts.Host{"cp1": none, "cp2": has, "cp3": none}, []string{"cp2"}, ""},
+		{"two", map[string]facts.Host{"cp1": has, "cp2": none, "cp3": has}, []string{"cp1", "cp3"},
+			"cp1, cp3 hold the virtual IP (VIP) of the API, 10.0.0.10:6443, at the same time"},
+		{"nobody", map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none}, nil,
+			"no host holds the virtual IP (VIP) of the API, 10.0.0.10:6443"},
+		{"the unreachable host may hold it", map[string]facts.Host{"cp1": none, "cp2": none}, nil, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			model := inspecttest.Cluster(t, "endpoint: "+vipEndpoint)
+			v := statusData{cluster: model, hosts: c.hosts, missing: map[string]string{"cp3": "no route to host"},
+				apiHost: "cp1"}
+			e := v.endpoint()
+			if !slices.Equal(e.Holders, c.holders) || len(e.Balancers) != 3 || len(e.Paths) != 2 ||
+				e.Public != "10.0.0.10:6443" {
+				t.Errorf("got %+v", e)
+			}
+			f := &findingList{}
+			v.addVIPFindings(f, e)
+			if c.wrong == "" && len(f.list) > 0 || c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong ||
+				f.list[0].Remedy == "") {
+				t.Errorf("got findings %+v", f.list)
+			}
+		})
+	}
+}

@@ -1,0 +1,132 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+var statusNow = inspecttest.Now()
+
+// world holds the status data of a healthy cluster, which tests then modify.
+type world struct {
+	statusData
+	nodes    []kubeapi.NodeFound
+	requests []kubeapi.RequestFound
+	space    kubeapi.Capacity
+	pods     map[string][]container.StaticPodFound
+	members  map[string]etcd.Status
+	certs    map[string][]credential.CertificateFound
+	saved    etcdmember.BackupsFound // the backups that each control plane reports
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	c := inspecttest.Cluster(t, "")
+	w := &world{
+		statusData: statusData{
+			cluster: c, now: statusNow, hosts: inspecttest.Hosts(c),
+			missing: map[string]string{}, found: map[string]resource.Found{},
+			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, apiHost: "cp1",
+			addons: map[string]string{}, all: all.Declared(),
+		},
+		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
+		certs: map[string][]credential.CertificateFound{},
+		saved: etcdmember.BackupsFound{Told: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
+			{Time: statusNow.Add(-12 * time.Minute)}, {Time: statusNow.AddDate(0, 0, -3),
+				Test: &backup.Test{Time: statusNow.AddDate(0, 0, -3)}},
+		}},
+	}
+	members := []etcd.Member{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
+	for i, h := range w.cluster.Hosts {
+		plane := i < 3
+		w.unhealthy[h.Name] = map[string]string{}
+		w.nodes = append(w.nodes, kubeapi.NodeFound{Name: h.Name, Ready: true, Kubelet: "v1.37.1",
+			Runtime: "containerd://2.4.2"})
+		w.certs[h.Name] = []credential.CertificateFound{
+			{Path: "/etc/kubernetes/pki/ca.crt", Name: "kubernetes", CA: true, From: statusNow.AddDate(-1, 0, 0),
+				Until: statusNow.AddDate(9, 0, 0)},
+			{Path: "/var/lib/kubelet/pki/kubelet-client-current.pem", Name: "system:node:" + h.Name,
+				From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)},
+		}
+		if plane {
+			for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+				w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: name, Image: "registry.k8s.io/" +
+					name + ":v1.37.1"})
+			}
+			w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: "etcd",
+				Image: "registry.k8s.io/etcd:3.7.3"})
+			w.members[h.Name] = etcd.Status{ID: members[i].ID, Version: "3.7.3", Leader: "a1", Size: 25 << 20,
+				Quota: 8 << 30, Members: members}
+			w.certs[h.Name] = append(w.certs[h.Name],
+				credential.CertificateFound{Path: "/etc/kubernetes/pki/apiserver.crt", Name: "kube-apiserver",
+					From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)})
+		}
+	}
+	w.probes.targets.Pods = coreDNS()
+	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
+	return w
+}
+
+// makeUnreachable makes a host unreachable.
+func (w *world) makeUnreachable(host string) {
+	delete(w.hosts, host)
+	w.missing[host] = host + ": dialling 10.0.0.1:22: no route to host"
+}
+
+// stopAPI makes all API servers unready, so that no data from the API is available.
+func (w *world) stopAPI() {
+	for name, f := range w.hosts {
+		f.Kubernetes.API = false
+		w.hosts[name] = f
+	}
+	w.probes = podProbes{why: "no API server is ready"}
+	w.apiHost, w.noAPI = "",
+		"no API server is available: "+strings.Join(engine.NotReadyReasons(w.cluster, w.hosts, w.missing), "; ")
+}
+
+func (w *world) look() Status {
+	for _, h := range w.cluster.Hosts {
+		if _, answered := w.hosts[h.Name]; !answered {
+			continue
+		}
+		var f resource.Found
+		f.Add(credential.CertificatesReport{}.ID(), w.certs[h.Name], nil)
+		if pods := w.pods[h.Name]; pods != nil {
+			f.Add(container.StaticPodsReport{}.ID(), pods, nil)
+			f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), h).ID(), w.members[h.Name], nil)
+			f.Add(backups.Report(w.cluster).ID(), w.saved, nil)
+		}
+		w.found[h.Name] = f
+	}
+	if w.apiHost != "" {
+		w.api.Add(kubeapi.NodesReport{}.ID(), w.nodes, nil)
+		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
+		w.api.Add(kubeapi.CapacityReport{}.ID(), w.space, nil)
+	}
+	return w.status()
+}
+
+// findsOnly fails the test unless the status has one finding for each text.
+func (w *world) findsOnly(t *testing.T, healthy bool, texts ...string) {
+	t.Helper()
+	has := func(f plan.Finding, text string) bool { return strings.Contains(f.String(), text) }
+	if s := w.look(); s.Healthy != healthy || !slices.EqualFunc(s.Findings, texts, has) {
+		t.Errorf("healthy is %t with %v; want %t with %q", s.Healthy, s.Findings, healthy, texts)
+	}
+}
