@@ -34,7 +34,8 @@ func within(pkg string, roots ...string) bool {
 func TestAgentLinksOnlyHostCode(t *testing.T) {
 	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent") {
 		name := strings.TrimPrefix(pkg, module)
-		if within(name, "internal/bundle/own", "internal/client/agent/protocol", "internal/engine/plan") {
+		if within(name, "internal/bundle/own", "internal/client/agent/protocol", "internal/engine/plan",
+			"internal/ui/words") {
 			continue
 		}
 		if within(name, "cmd/kubewright", "distro", "internal/bundle", "internal/cli", "internal/client/agent",

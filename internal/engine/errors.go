@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // IncompleteError reports that a run ended before the cluster reached the desired state.
@@ -39,10 +40,7 @@ func (e *IncompleteError) Error() string {
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}
-	const most = 20
-	if more := len(lines) - most; more > 0 {
-		lines = append(lines[:most], fmt.Sprintf("and %d more", more))
-	}
+	lines = words.Truncate(lines, 20)
 	return "the run did not complete:\n  " + strings.Join(lines, "\n  ")
 }
 
@@ -58,11 +56,7 @@ func describeSkipped(all []run.Failure) []string {
 		steps[why] = append(steps[why], f.Step.Display())
 	}
 	for i, why := range reasons {
-		names := steps[why]
-		const most = 10
-		if more := len(names) - most; more > 0 {
-			names = append(names[:most], fmt.Sprintf("and %d more", more))
-		}
+		names := words.Truncate(steps[why], 10)
 		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
 	}
 	return reasons

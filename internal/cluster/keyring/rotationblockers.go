@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 const (
@@ -103,10 +104,7 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 		return
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	list := strings.Join(names[:min(most, len(names))], ", ")
-	if len(names) > most {
-		list += fmt.Sprintf(" and %d more", len(names)-most)
-	}
+	list := words.Join(names, most)
 	w.all = append(w.all, plan.Finding{Kind: plan.KindRotation, Remedy: remedy,
 		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
 }

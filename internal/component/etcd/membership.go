@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Membership is the plan that changes the members of a running etcd cluster, one at a time, to match the cluster file.
@@ -551,11 +552,8 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 }
 
 func count(n int) string {
-	switch n {
-	case 0:
+	if n == 0 {
 		return "no member"
-	case 1:
-		return "1 member"
 	}
-	return fmt.Sprintf("%d members", n)
+	return words.Count(n, "member")
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // overview writes the summary of a plan: one line per step name, with its hosts and number of changes, so its length
@@ -44,7 +45,7 @@ func (t *textWriter) warnings(p *Plan, all bool) {
 			t.printf(d.color, "  %d more; %s\n", more, where)
 			break
 		}
-		who := listNames(d.hosts)
+		who := words.Join(d.hosts, maxNames)
 		if who != "" {
 			who += ": "
 		}
@@ -100,7 +101,7 @@ func (r *stepRow) hostsText(p *Plan) string {
 	case len(r.hosts) > 1 && len(r.hosts) == len(p.Hosts):
 		return fmt.Sprintf("all %d hosts", len(r.hosts))
 	case len(r.hosts) > 5:
-		return plural(len(r.hosts), "host")
+		return words.Count(len(r.hosts), "host")
 	}
 	return strings.Join(r.hosts, ", ")
 }
@@ -226,7 +227,7 @@ func dangers(p *Plan) []*danger {
 				}
 				at := ""
 				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
-					at = fmt.Sprintf(", %s of the %s at a time", plural(g.AtOnce, "host"), g.Name)
+					at = fmt.Sprintf(", %s of the %s at a time", words.Count(g.AtOnce, "host"), g.Name)
 				}
 				add(color, host, describeDisruption(r.Resource, c)+at)
 			}

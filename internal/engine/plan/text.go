@@ -9,7 +9,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
+
+// maxNames is the number of hosts that a line names before it counts the rest.
+const maxNames = 5
 
 // TextOptions controls how Plan.Text renders a plan.
 type TextOptions struct {
@@ -116,21 +120,12 @@ func (t *textWriter) problems(p *Plan) {
 		if q.Blocks {
 			color, word = red, "Problem"
 		}
-		who := listNames(hosts[q])
+		who := words.Join(hosts[q], maxNames)
 		if who != "" {
 			who += ": "
 		}
 		t.printf(color, "%s: %s%s\n", word, who, q)
 	}
-}
-
-// listNames joins up to five names and counts the rest.
-func listNames(names []string) string {
-	const many = 5
-	if len(names) > many {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:many], ", "), len(names)-many)
-	}
-	return strings.Join(names, ", ")
 }
 
 func (t *textWriter) step(s *StepChange, shown map[string]string) {
@@ -151,7 +146,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 		t.change(r)
 	}
 	if same > 0 {
-		t.printf("", "    … %s, same as on %s\n", plural(same, "change"), like)
+		t.printf("", "    … %s, same as on %s\n", words.Count(same, "change"), like)
 	}
 	for _, r := range s.Blocked {
 		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
@@ -160,7 +155,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 		// When the API server is unreachable, all of its objects are unknown for the same reason.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
 			t.printf(red, "    ? %s unknown; --full shows all\n",
-				countNoun(more, "more resource is", "more resources are"))
+				words.Quantity(more, "more resource is", "more resources are"))
 			break
 		}
 		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
@@ -182,7 +177,7 @@ func (t *textWriter) change(r ResourceChange) {
 			}
 			lines := ""
 			if n > 0 {
-				lines = " (" + plural(n, "line") + ")"
+				lines = " (" + words.Count(n, "line") + ")"
 			}
 			t.printf(green, "    + %s%s\n", r.Resource, lines)
 			return
@@ -225,7 +220,7 @@ func (t *textWriter) lines(c resource.Change) {
 		t.printf(color, "        %s\n", l)
 	}
 	if more > 0 {
-		t.printf("", "        … %s more; --full shows all\n", plural(more, "line"))
+		t.printf("", "        … %s more; --full shows all\n", words.Count(more, "line"))
 	}
 }
 
@@ -247,9 +242,9 @@ func (t *textWriter) notes(p *Plan) {
 	if len(order) == 0 {
 		return
 	}
-	t.printf("", "\n%s skipped:\n", plural(len(order), "host setting"))
+	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
 	for _, n := range order {
-		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, listNames(hosts[n]))
+		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, words.Join(hosts[n], maxNames))
 	}
 }
 
@@ -260,17 +255,17 @@ func (t *textWriter) summary(p *Plan) {
 		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
 			suffix = "" // after a warning, do not claim that everything matches
 		}
-		t.printf(green, "%s: nothing to do%s.\n", plural(len(p.Hosts), "host"), suffix)
+		t.printf(green, "%s: nothing to do%s.\n", words.Count(len(p.Hosts), "host"), suffix)
 		return
 	}
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
-		plural(n.Hosts, "host"))
+		words.Count(n.Hosts, "host"))
 	if n.Disturb > 0 {
 		t.printf(yellow, " %s a running service.",
-			countNoun(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
+			words.Quantity(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
 	}
 	if n.Unhealthy > 0 {
-		t.printf(yellow, " %s up to date but unhealthy.", countNoun(n.Unhealthy, "step is", "steps are"))
+		t.printf(yellow, " %s up to date but unhealthy.", words.Quantity(n.Unhealthy, "step is", "steps are"))
 	}
 	if n.Unknown > 0 {
 		t.printf(red, " %d could not be observed.", n.Unknown)
@@ -279,16 +274,7 @@ func (t *textWriter) summary(p *Plan) {
 		t.printf(red, " %d cannot be applied.", n.Blocked)
 	}
 	if len(p.Missing) > 0 {
-		t.printf(red, " %s unreachable.", countNoun(len(p.Missing), "host is", "hosts are"))
+		t.printf(red, " %s unreachable.", words.Quantity(len(p.Missing), "host is", "hosts are"))
 	}
 	t.printf("", "\n")
-}
-
-func plural(n int, noun string) string { return countNoun(n, noun, noun+"s") }
-
-func countNoun(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // group is the run-time state of a disruption group: a set of hosts of which only a few may be disrupted at a time.
@@ -135,7 +135,7 @@ func (g *group) refusal(host, step string, counted bool) string {
 	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
-		return listHosts(broken) + " failed, so no more hosts are disrupted"
+		return words.Join(broken, 5) + " failed, so no more hosts are disrupted"
 	case counted && tooFew != "":
 		return tooFew
 	case len(g.disrupted) >= g.AtOnce:
@@ -165,15 +165,6 @@ func (g *group) tooFew(host string) string {
 	}
 	return fmt.Sprintf("only %d of the other %s are healthy; %d must be healthy to disrupt this host", others, g.Name,
 		g.MinHealthy)
-}
-
-// listHosts joins up to five host names and counts the rest.
-func listHosts(hosts []string) string {
-	const most = 5
-	if more := len(hosts) - most; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), more)
-	}
-	return strings.Join(hosts, ", ")
 }
 
 // holdsSlot reports whether a step is disrupting a host already.

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // CapacityStatus indicates whether the cluster needs more or fewer workers. It does not affect the cluster's health.
@@ -58,13 +59,10 @@ func (s CapacityStatus) Text() string {
 }
 
 func numberOf(n int, what string) string {
-	switch n {
-	case 0:
+	if n == 0 {
 		return "no " + what + "s"
-	case 1:
-		return "1 " + what
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return words.Count(n, what)
 }
 
 func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Finding {

@@ -65,3 +65,6 @@ func retryProbe(ctx context.Context, err error) (string, error) {
 	}
 	return err.Error(), nil
 }
+
+// maxNames is the number of objects that a message names before it counts the rest.
+const maxNames = 5

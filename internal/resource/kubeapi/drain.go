@@ -14,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
@@ -131,7 +132,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 	if len(move) > 0 {
-		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), resource.SomeOf(move)),
+		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), words.Join(move, maxNames)),
 			New: "moved to other nodes", Disturbs: true}
 		if why := details.Unresponsive; why != "" {
 			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
@@ -144,7 +145,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	}
 	if len(emptyDir) > 0 {
 		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
-			Old: "used by " + resource.SomeOf(emptyDir), New: "lost", Disturbs: true})
+			Old: "used by " + words.Join(emptyDir, maxNames), New: "lost", Disturbs: true})
 	}
 	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
 		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +

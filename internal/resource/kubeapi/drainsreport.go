@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // DrainsReport checks what would be lost by draining all nodes, and what would block the drains. Its result is a list
@@ -82,11 +83,11 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	found := []string{}
 	if len(alone) > 0 {
 		found = append(found,
-			"Pods without a controller are lost when their nodes are drained: "+resource.SomeOf(alone))
+			"Pods without a controller are lost when their nodes are drained: "+words.Join(alone, maxNames))
 	}
 	if len(emptyDir) > 0 {
 		found = append(found,
-			"data in emptyDir volumes is lost when nodes are drained; affected Pods: "+resource.SomeOf(emptyDir))
+			"data in emptyDir volumes is lost when nodes are drained; affected Pods: "+words.Join(emptyDir, maxNames))
 	}
 	return found, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 const (
@@ -207,7 +208,7 @@ func (e *evictor) String() string {
 		all = append(all, fmt.Sprintf("and %d more", more))
 	}
 	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining),
-		resource.Plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node, strings.Join(all, "; "))
+		words.Plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node, strings.Join(all, "; "))
 }
 
 // timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
@@ -219,7 +220,7 @@ func (e *evictor) timeoutError() error {
 			e.pollErr, again)
 	}
 	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining),
-		resource.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
+		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
 	for i, l := range e.remaining {
 		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {

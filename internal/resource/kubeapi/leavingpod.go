@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // isTerminated reports whether a Pod has succeeded or failed and will not run again.
@@ -81,5 +81,5 @@ func explainTerminating(pod *corev1.Pod, unreachable string, now time.Time) (why
 // describeFinalizers names the finalizers that block the deletion of an object.
 func describeFinalizers(o metav1.Object) string {
 	names := o.GetFinalizers()
-	return resource.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")
+	return words.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // NodeAbsent deletes a Node, its Pods and its VolumeAttachments. It is meant for a host that is permanently gone or
@@ -227,7 +228,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
 			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+
 			"the command again",
-		n.Name, len(run), resource.Plural(len(run), "Pod", "Pods"), kube.NameOf(run[0]), n.Name)
+		n.Name, len(run), words.Plural(len(run), "Pod", "Pods"), kube.NameOf(run[0]), n.Name)
 }
 
 // leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // PodAddresses ensures that a host's Pods, and the bridge that connects them, have addresses in the node's Pod CIDR. A
@@ -167,7 +168,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	}
 	o := resource.Observed{State: resource.Present}.WithDetails(d)
 	if len(found.unmanaged) > 0 {
-		o.Warning = resource.SomeOf(found.unmanaged) + ": " + cmp.Or(d.Why,
+		o.Warning = words.Join(found.unmanaged, maxNames) + ": " + cmp.Or(d.Why,
 			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+
 				strings.Join(d.Ranges, ", ")+" now")
 		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
@@ -264,7 +265,7 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 			remedies = append(remedies, remedy)
 		}
 	}
-	return resource.SomeOf(whys), remedies, nil
+	return words.Join(whys, maxNames), remedies, nil
 }
 
 // evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a

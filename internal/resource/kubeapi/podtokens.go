@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // podTokensTime is how long a restarted kubelet may take to write new tokens.
@@ -63,7 +64,7 @@ func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 		if len(old) == 0 {
 			return "", err
 		}
-		return "the kubelet has not replaced the tokens of " + resource.SomeOf(old), err
+		return "the kubelet has not replaced the tokens of " + words.Join(old, maxNames), err
 	})
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 const (
@@ -196,7 +197,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
 			"left in an etcd that no longer serves them expire by themselves"}
 	}
-	err := fmt.Errorf("not rewritten: %s. %s", resource.SomeOf(names), strings.Join(reasons, ". "))
+	err := fmt.Errorf("not rewritten: %s. %s", words.Join(names, maxNames), strings.Join(reasons, ". "))
 	if mayPass {
 		return resource.TransientError{Err: err}
 	}

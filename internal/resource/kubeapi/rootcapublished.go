@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // rootCAName is the name of the ConfigMap from which Pods get the cluster's CAs.
@@ -56,5 +57,5 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 		return "", nil
 	}
 	return fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
-		resource.Plural(len(lacking), "namespace", "namespaces"), resource.SomeOf(lacking)), nil
+		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, maxNames)), nil
 }

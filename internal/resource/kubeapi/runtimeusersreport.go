@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // RuntimeUsersReport finds Pods that mount the socket or files of a container runtime that their node will stop using.
@@ -55,7 +56,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	found := []string{}
 	for u, pods := range users {
 		found = append(found, fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",
-			u.path, runtimeAt(u.path), resource.SomeOf(pods)))
+			u.path, runtimeAt(u.path), words.Join(pods, maxNames)))
 	}
 	slices.Sort(found)
 	return found, nil

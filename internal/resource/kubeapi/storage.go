@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // storage finds the values in etcd that are not encrypted as a Rewritten requires.
@@ -51,7 +52,7 @@ func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
 		return nil, err
 	} else if read == 0 {
 		return nil, fmt.Errorf("etcd at %s has no key %s; check --etcd-servers and --etcd-prefix of the API servers",
-			resource.SomeOf(s.want.Etcd), landmark)
+			words.Join(s.want.Etcd, maxNames), landmark)
 	}
 	found, _, err := s.scan(ctx, s.want.Etcd, s.prefix, most)
 	if err != nil || len(found) == most || len(s.want.EventsEtcd) == 0 {

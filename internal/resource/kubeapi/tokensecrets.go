@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // TokenSecrets ensures that all service account tokens in Secrets are signed by one key. The controller manager must
@@ -80,7 +81,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	if first != nil {
 		return fmt.Errorf("replacing the token of %s: %w; if a Secret is immutable or must not be updated, delete it "+
-			"and create it again without a token", resource.SomeOf(refused), secretRefusal{first})
+			"and create it again without a token", words.Join(refused, maxNames), secretRefusal{first})
 	}
 	return nil
 }

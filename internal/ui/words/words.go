@@ -16,9 +16,10 @@ func Plural(n int, one, many string) string {
 }
 
 // Count formats a number with a noun whose plural ends in an added "s": "1 host", "2 hosts", "0 hosts".
-func Count(n int, noun string) string {
-	return fmt.Sprintf("%d %s", n, Plural(n, noun, noun+"s"))
-}
+func Count(n int, noun string) string { return Quantity(n, noun, noun+"s") }
+
+// Quantity formats a number with the singular or plural form of a phrase: "1 host is", "2 hosts are".
+func Quantity(n int, one, many string) string { return fmt.Sprintf("%d %s", n, Plural(n, one, many)) }
 
 // Join joins up to limit names and counts the rest: "a, b and 3 more".
 func Join(names []string, limit int) string {
