@@ -40,7 +40,8 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 	}
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		busy = &protocol.Holder{Who: "somebody", From: "an unknown workstation", Since: time.Now(), Doing: "starting"}
+		busy = &protocol.Holder{Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
+			Doing: "starting"}
 		b, readErr := io.ReadAll(f)
 		// The holder may not have written its details yet.
 		_ = json.Unmarshal(b, busy)
