@@ -10,7 +10,7 @@ import (
 )
 
 // seededKills is the number of times that a test kills one change. Each run picks other points; TestFailures in
-// internal/converge tries every point against a model.
+// internal/operation tries every point against a model.
 const seededKills = 3
 
 // seeded returns a random number generator that -seed reproduces, and logs the seed.

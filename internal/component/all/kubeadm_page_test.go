@@ -27,8 +27,8 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		t.Fatalf("%s has no line %q", differencesPage, generated)
 	}
 	want := head + generated +
-		", this page is generated from the table in internal/converge/kubeadm_differences_test.go: go test " +
-		"./internal/converge -run TestKubeadmDifferencesPage -update -->\n" +
+		", this page is generated from the table in internal/component/all/kubeadm_differences_test.go: go test " +
+		"./internal/component/all -run TestKubeadmDifferencesPage -update -->\n" +
 		// The manual uses only IP addresses that are reserved for documentation.
 		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.")
 	if *update {

@@ -177,7 +177,7 @@ func TestAuditPolicyOfTheUser(t *testing.T) {
 }
 
 // Programs must return every setting that kubeadm needs to know, that is, every manifest difference that
-// TestLikeKubeadm (internal/converge) finds.
+// TestLikeKubeadm (internal/component/all) finds.
 func TestPrograms(t *testing.T) {
 	const hardened = "profiling tls-cipher-suites +"
 	const always = "goaway-chance kubelet-certificate-authority profiling shutdown-delay-duration " +
