@@ -33,20 +33,13 @@ func ReadUpTo(env *Env, path string, limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// ReadIfExists reads a file of a few KB. It returns nil if the file does not exist.
+// ReadIfExists is like ReadFile, but returns nil if the file does not exist.
 func ReadIfExists(env *Env, path string) ([]byte, error) {
-	r, err := env.Files.Open(path)
+	content, err := ReadFile(env, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	content, err := io.ReadAll(io.LimitReader(r, maxSmall))
-	if err := errors.Join(err, r.Close()); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	return content, nil
+	return content, err
 }
 
 // Interruptible returns a reader that fails once ctx is done.

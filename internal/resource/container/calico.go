@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -51,7 +53,7 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil || !c.IPv4 {
 		return o, err
 	}
-	routes, err := resource.ReadIfExists(env, "/proc/net/route")
+	routes, err := firstRoutes(env)
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
 		o.Remedy = "Add a default route to the host's network configuration, or a route to 169.254.1.1 through any interface"
@@ -138,4 +140,18 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		}
 	}
 	return nil
+}
+
+// firstRoutes returns the start of the IPv4 routing table, where the kernel lists default routes. The whole table has
+// a line for every node and can be large.
+func firstRoutes(env *resource.Env) ([]byte, error) {
+	f, err := env.Files.Open("/proc/net/route")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	routes, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	return routes, errors.Join(err, f.Close())
 }
