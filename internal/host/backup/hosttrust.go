@@ -32,6 +32,10 @@ func (h Host) trust() (Trust, error) {
 
 // selectable returns the cluster's backups in s that may be chosen automatically, without a user naming them.
 func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
+	if h.clusterID() == "" { // no backup would match, which looks like a cluster that has none yet
+		return nil, fmt.Errorf("cannot tell which backups belong to this cluster: %s is missing or unreadable; copy "+
+			"it from another host of the cluster", h.IdentityFile)
+	}
 	trust, err := h.trust()
 	if err != nil {
 		return nil, err

@@ -262,6 +262,15 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 	}
 }
 
+func TestRestoreTestFailsWithoutTheClusterID(t *testing.T) {
+	h := newOrigin(t).host(t)
+	if err := os.WriteFile(h.IdentityFile, []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := h.testNewest(t.Context(), namedStore{"", Directory(h.Directory)}, false)
+	wantText(t, "the scheduled test", errorText(err), "cannot tell which backups belong to this cluster")
+}
+
 func TestHostRefusesForgedBackups(t *testing.T) {
 	ours, other := newOrigin(t), newOrigin(t)
 	h := ours.host(t)
