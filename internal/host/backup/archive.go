@@ -185,7 +185,18 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 // Close releases the memory used for decompression.
 func (a *Archive) Close() { a.compressed.Close() }
 
+// newerFormatError is the format version of an intact backup that a later release wrote.
+type newerFormatError int
+
+func (e newerFormatError) Error() string {
+	return fmt.Sprintf("the backup has format version %d, but this release supports only up to %d: use a newer "+
+		"kubewright", int(e), Format)
+}
+
 func damaged(err error) error {
+	if _, newer := errors.AsType[newerFormatError](err); newer {
+		return err
+	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the backup is truncated")
 	}
@@ -236,8 +247,7 @@ func (a *Archive) readFiles() error {
 			return err
 		}
 		if a.Format > Format {
-			return fmt.Errorf("it has format version %d, but this release supports only up to %d: use a newer kubewright", a.Format,
-				Format)
+			return newerFormatError(a.Format)
 		}
 	}
 	return errors.New("it has too many files")

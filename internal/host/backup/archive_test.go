@@ -117,7 +117,11 @@ func TestArchiveIsRefused(t *testing.T) {
 	}
 	refused("not a backup", []byte("hello, this is a text of somebody's"), key, "or not a backup")
 	refused("another key", whole, newKey(t), "none of the given keys can decrypt")
-	refused("newer format", sealed(t, Info{Format: Format + 1}, nil, state, key), key, "use a newer kubewright")
+	newer := sealed(t, Info{Format: Format + 1}, nil, state, key)
+	refused("newer format", newer, key, "use a newer kubewright")
+	if _, _, err := read(newer, key); strings.Contains(errorText(err), "corrupt") {
+		t.Errorf("an intact backup of a later release is called corrupt: %v", err)
+	}
 
 	damaged := slices.Clone(state)
 	damaged[5] ^= 1
