@@ -43,7 +43,7 @@ func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
 		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // the member is waiting for a quorum
 		case m.State == Unhealthy:
 			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, seeLog(m.Host, main.Name))
-		case m.Quota > 0 && m.Size > m.Quota/10*8:
+		case m.nearlyFull():
 			f.warn(m.Host, fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
 				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the "+
 					"cluster file."+commands)
@@ -105,7 +105,7 @@ func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 				"Repair this member or the network path to it; meanwhile the API servers use the other endpoints")
 		case m.State == Unhealthy:
 			f.fail("", unhealthy, "Check the log of this member on the machine that runs it")
-		case m.Quota > 0 && m.Size > m.Quota/10*8:
+		case m.nearlyFull():
 			f.warn("",
 				fmt.Sprintf("the database of the external etcd at %s has reached %d%% of %s",
 					m.Host, m.Size*100/m.Quota, quota),
@@ -133,8 +133,14 @@ func (v *statusData) addEventsEtcdFindings(f *findingList, e EtcdStatus) {
 		f.fail("", "etcd for events: "+e.Text(), "Bring the unreachable hosts back")
 	}
 	for _, m := range e.Members {
-		if v.unreachable(m.Host) == "" && m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy) {
+		switch {
+		case v.unreachable(m.Host) != "": // the unreachable host is already reported
+		case m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy):
 			f.fail(m.Host, "the member of the etcd for events is unhealthy: "+m.Why, seeLog(m.Host, of.Name))
+		case m.State == Healthy && m.nearlyFull():
+			f.warn(m.Host,
+				fmt.Sprintf("the database of the etcd for events has reached %d%% of %s", m.Size*100/m.Quota, quota),
+				"Find out what creates so many events, or raise etcd.quota in the cluster file")
 		}
 	}
 	for _, a := range e.Alarms {
@@ -171,6 +177,9 @@ type MemberStatus struct {
 	Size  int64 `json:"size,omitempty"`
 	Quota int64 `json:"quota,omitempty"`
 }
+
+// nearlyFull reports whether the member's database exceeds 80 % of its quota.
+func (m MemberStatus) nearlyFull() bool { return m.Quota > 0 && m.Size > m.Quota/10*8 }
 
 // etcd returns the status of an etcd cluster. Each member is reported by its own host.
 func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
