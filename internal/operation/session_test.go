@@ -489,15 +489,22 @@ func TestResetAll(t *testing.T) {
 		}
 		f.leave(f.names[len(f.names)-1])
 		var h listener
-		var waiting []string
+		var shown []string // the hosts that are waiting or awaited in the first report
 		p := f.operator("b").options(1)
 		p.Events = h.record
 		p.Options.Run.Waits = func(list []run.Wait) {
+			first := shown == nil
 			for _, w := range list {
-				if last := strings.Contains(w.Why, "last"); w.For != run.Slot || last != (w.Step.Host[0] == 'c') {
-					t.Errorf("%s waits for %s: %s", w.Step, w.For, w.Why)
+				if !strings.Contains(w.For, "last") || w.Step.Host[0] != 'c' ||
+					slices.ContainsFunc(w.Of, func(id plan.StepID) bool { return id.Host[0] == 'c' }) {
+					t.Errorf("%s waits for %s: %v", w.Step, w.For, w.Of)
 				}
-				waiting = append(waiting, w.Step.Host)
+				if first {
+					shown = append(shown, w.Step.Host)
+					for _, id := range w.Of {
+						shown = append(shown, id.Host)
+					}
+				}
 			}
 		}
 		s, err := open(context.Background(), p)
@@ -509,8 +516,8 @@ func TestResetAll(t *testing.T) {
 		if err := s.Reset(context.Background(), known); err != nil {
 			t.Error(err)
 		}
-		if !slices.Equal(waiting, known) {
-			t.Errorf("the hosts reported as waiting are %q", waiting)
+		if slices.Sort(shown); !slices.Equal(slices.Compact(shown), slices.Sorted(slices.Values(known))) {
+			t.Errorf("the hosts reported as waiting or awaited are %q; want %q", shown, known)
 		}
 		for name, after := range f.states() {
 			if !maps.Equal(after, before[name]) {
