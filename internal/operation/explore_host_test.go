@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -34,6 +35,9 @@ func (modelHost) Finish() {}
 func (h modelHost) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
+	if h.w.killed() {
+		return nil, errKilled
+	}
 	if h.w.lost(h.name) {
 		return nil, &agent.LostError{Host: h.name, Err: errors.New("connection reset")}
 	}
@@ -47,6 +51,8 @@ func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress))
 			switch unit, _ := r.(systemd.Unit); {
 			case o.State == resource.Unknown:
 				return errors.New(o.Reason)
+			case o.Blocked != "":
+				return errors.New(o.Blocked)
 			case differs, slices.ContainsFunc(unit.RestartOn, func(id resource.ID) bool { return a.changed[id] }):
 				a.changed[r.ID()] = true
 				if err := a.apply(r); err != nil {
@@ -60,6 +66,9 @@ func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress))
 
 func (h modelHost) Remove(_ context.Context, ids []resource.ID, _ func(agent.Progress)) error {
 	return h.act(plan.StepID{Host: h.name, Name: plan.CleanUp}, func(a *action) error {
+		if !a.round.applies() {
+			a.violation("%s removes %v, although the round is partial", a.step, ids)
+		}
 		for _, id := range ids {
 			a.remove(id)
 		}
@@ -76,7 +85,15 @@ func (h modelHost) Reset(context.Context, func(agent.Progress)) error {
 		for _, id := range slices.Clone(a.m.owned) {
 			a.remove(id)
 		}
-		a.m.facts.Kubernetes, a.m.inactive[systemd.KubeletUnit] = facts.Kubernetes{}, true
+		a.wipe()
+		return nil
+	})
+}
+
+func (h modelHost) ResetWithData(context.Context, func(agent.Progress)) error {
+	return h.act(plan.StepID{Host: h.name, Name: resetStep}, func(a *action) error {
+		a.checkReset(h.name)
+		a.wipe()
 		return nil
 	})
 }
@@ -124,6 +141,14 @@ func (a *action) stop(services ...string) {
 	a.stopped = append(a.stopped, services...)
 }
 
+func (a *action) wipe() {
+	m := a.m
+	m.facts.Kubernetes, m.facts.Inventory = facts.Kubernetes{}, nil
+	m.facts.Identity = facts.Identity{Machine: m.facts.Identity.Machine}
+	m.owned, m.inactive[systemd.KubeletUnit], m.wasReset = nil, true, true
+	clear(m.data)
+}
+
 func (a *action) own(id resource.ID) {
 	if !slices.Contains(a.m.owned, id) {
 		a.m.owned = append(a.m.owned, id)
@@ -138,12 +163,16 @@ func (a *action) remove(id resource.ID) {
 		a.removePod(pod)
 	} else if id == dockerID() {
 		a.m.facts.Docker.Bundled = false
+	} else if id == (files.File{Path: facts.RestoringFile}).ID() {
+		a.m.facts.Kubernetes.Restoring = nil
+		delete(a.m.files, facts.RestoringFile)
 	}
 	a.m.owned = slices.DeleteFunc(a.m.owned, func(other resource.ID) bool { return other == id })
 }
 
 func (a *action) removePod(pod string) {
-	if pod == facts.MainEtcd || pod == facts.EventsEtcd {
+	// A restore and a recovery stop members that are still listed, and keep their data.
+	if a.round.applies() && (pod == facts.MainEtcd || pod == facts.EventsEtcd) {
 		a.checkDeletion(a.step.Host, pod)
 	}
 	if manifests := a.m.facts.Kubernetes.Manifests; manifests[pod+".yaml"] != "" {
@@ -157,9 +186,19 @@ func (a *action) apply(r resource.Resource) error {
 	if _, destructive := r.(resource.Destructive); destructive {
 		a.checkPrerequisites(a.step, "applies "+r.ID().String())
 	}
+	a.checkCommandChanges(r)
 	switch r := r.(type) {
 	case files.File:
-		a.write(r)
+		return a.write(r)
+	case files.Identity:
+		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
+	case container.Relisted:
+		a.stop(apiServer, scheduler, systemd.KubeletUnit)
+		a.m.relistedFor = r.Since
+	case kubeapi.RolloutUnseen:
+		a.restored.statusReset[r.ID()] = true
+	case kubeapi.Cordon:
+		a.machines[r.Node].cordoned = r.Cordoned
 	case files.Directory:
 		a.own(r.ID())
 	case systemd.Unit:
@@ -178,8 +217,11 @@ func (a *action) apply(r resource.Resource) error {
 	case credential.NoCAKey:
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
 	case kubeapi.Drain:
-		if r.Returns && !a.ready(r.Node, systemd.KubeletUnit) {
+		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
+		}
+		if a.machines[r.Node].pinned {
+			return errors.New("a budget forbids the eviction")
 		}
 		a.checkDrain(a.step, r.Node)
 		a.machines[r.Node].drained = true
@@ -192,10 +234,13 @@ func (a *action) apply(r resource.Resource) error {
 		}
 		a.machines[r.Name].registered, a.machines[r.Name].drained = true, false
 	case kubeapi.NodeAbsent:
-		if a.input.Cluster.Host(r.Name) != nil {
-			a.violation("%s deletes a node of the cluster file", a.step)
+		if a.input.Cluster.Host(r.Name) != nil || r.Name == foreignNode {
+			a.violation("%s deletes a node of the cluster file, or one that was joined by other means", a.step)
 		}
-		a.machines[r.Name].registered = false
+		a.restored.otherNodes = slices.DeleteFunc(a.restored.otherNodes, func(n string) bool { return n == r.Name })
+		if m := a.machines[r.Name]; m != nil {
+			m.registered = false
+		}
 	default:
 		return a.applyToEtcd(r)
 	}
@@ -225,10 +270,20 @@ func (a *action) restart(u systemd.Unit) {
 	}
 }
 
-func (a *action) write(f files.File) {
+func (a *action) write(f files.File) error {
 	k := &a.m.facts.Kubernetes
 	a.m.files[f.Path] = f.Digest
 	switch f.Path {
+	case agent.InventoryFile:
+		var stored facts.Inventory
+		err := json.Unmarshal(a.contents[f.Digest], &stored)
+		a.checkForgotten(a.m.facts.Inventory, stored)
+		a.m.facts.Inventory = &stored
+		return err
+	case facts.RestoringFile:
+		a.own(f.ID())
+		k.Restoring = &facts.Restoring{}
+		return json.Unmarshal(a.contents[f.Digest], k.Restoring)
 	case facts.KubeletVersionFile:
 		a.checkSkew(a.step, k.KubeletVersion, f.Digest)
 		k.KubeletVersion = f.Digest
@@ -248,6 +303,7 @@ func (a *action) write(f files.File) {
 	if pod := podOf(f.ID()); pod != "" {
 		a.writeManifest(pod, f)
 	}
+	return nil
 }
 
 func (a *action) writeManifest(pod string, f files.File) {
@@ -266,15 +322,23 @@ func (a *action) writeManifest(pod string, f files.File) {
 		a.m.localEtcd = info.local()
 	case facts.MainEtcd:
 		k.Etcd, k.Settings[facts.EtcdKeys] = stored, info.keys
-		a.startMember(pod)
+		if a.m.restoredBy != "" {
+			a.startRestoredMember()
+		}
+		a.startMember(pod, info.forced)
 	case facts.EventsEtcd:
 		k.Events = stored
-		a.startMember(pod)
+		a.startMember(pod, info.forced)
+	default:
+		a.checkPruned(pod)
 	}
 }
 
 // startMember bootstraps an etcd cluster that has no members yet.
-func (a *action) startMember(etcd string) {
+func (a *action) startMember(etcd string, forced bool) {
+	if a.m.forced = forced; forced {
+		a.forceNewCluster(etcd)
+	}
 	if e := a.etcdCluster(etcd); len(a.members[etcd]) == 0 {
 		for _, h := range e.Hosts {
 			a.members[etcd] = append(a.members[etcd],
@@ -289,7 +353,7 @@ func (a *action) startMember(etcd string) {
 	a.members[etcd][i].Name, a.m.data[etcd] = a.step.Host, true
 }
 
-// applyToEtcd simulates a resource of package etcdmember, with the same safety checks as the real resource.
+// applyToEtcd simulates a resource that acts on etcd, with the same safety checks as the real resource.
 func (a *action) applyToEtcd(r resource.Resource) error {
 	switch r := r.(type) {
 	case etcdmember.Member:
@@ -316,6 +380,15 @@ func (a *action) applyToEtcd(r resource.Resource) error {
 		a.full = false
 	case etcdmember.BackupBefore:
 		a.backup = true
+	case etcdmember.BackupFetched:
+		a.m.hasBackup = true
+	case etcdmember.Restored:
+		if !a.m.hasBackup {
+			return errors.New("the backup is not on the host")
+		}
+		a.m.data[facts.MainEtcd], a.m.restoredBy = true, r.Restore
+	case files.SetAside:
+		a.setAside(etcdOfMemberDir(r))
 	}
 	return nil
 }
@@ -331,8 +404,4 @@ func (a *action) removeMember(etcd, host string) error {
 	i := a.member(etcd, host)
 	a.members[etcd] = slices.Delete(a.members[etcd], i, i+1)
 	return nil
-}
-
-func (h modelHost) ResetWithData(context.Context, func(agent.Progress)) error {
-	return errors.New("apply must not delete etcd data without proof")
 }

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -27,6 +29,8 @@ const (
 	runtimeUnit = "containerd.service"
 )
 
+const modelClusterID = "model"
+
 // clusterModel models a cluster: which services run on which host, the members of etcd, and which nodes are drained.
 type clusterModel struct {
 	t *testing.T
@@ -37,12 +41,23 @@ type clusterModel struct {
 	mu       sync.Mutex
 	machines map[string]*machine
 	members  map[string][]facts.EtcdMember // by etcd cluster; the ID of a host's member is "id-HOST"
-	leaving  []facts.Leaver
-	full     bool // the main etcd has the alarm NOSPACE
+	full     bool                          // the main etcd has the alarm NOSPACE
 	backup   bool
+	restored restoredState
+	// reachedByRecovery holds the hosts that were reachable when the last recovery began. forcedAt is the time at which
+	// it forced a new cluster, or 0.
+	reachedByRecovery map[string]facts.Host
+	forcedAt          time.Duration
 
-	round round
-	log   []string
+	// gathered holds the facts of the reachable hosts, as of the last Refresh.
+	gathered map[string]facts.Host
+	// lockHosts lists the hosts of which the running command needs a majority.
+	lockHosts []v1alpha1.Host
+	round     round
+	log       []string
+	// healed is true once the faults are removed, and started counts the steps that have started.
+	healed  bool
+	started int
 	// These fields record what happened in a simulated run, so that the test can choose faults to inject into later
 	// runs.
 	planned           []plan.StepID
@@ -65,13 +80,28 @@ type machine struct {
 	// localEtcd reports whether the API server uses only the member on its own host.
 	localEtcd                         bool
 	registered, drained, defragmented bool
+
+	// These conditions are part of a scenario, and outlast the injected faults: the host never answers (gone), a
+	// member cannot start with its data (corrupt), or a budget forbids evictions (pinned).
+	gone, pinned bool
+	corrupt      map[string]bool
+	// restoredBy is the ID of the restore that created the data of the main etcd, and relistedFor the event for which
+	// the control plane was last restarted.
+	restoredBy, relistedFor string
+	// forced reports whether a member's manifest has --force-new-cluster, and cordoned whether the user's cordon is
+	// recorded.
+	forced, cordoned, hasBackup, wasReset bool
 }
 
 func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	w := &clusterModel{t: t, scenario: s, trial: trial{rollout: c.rollout}, start: time.Now(),
-		machines: map[string]*machine{}, members: map[string][]facts.EtcdMember{}, leaving: s.input.Leaving,
+		machines: map[string]*machine{}, members: map[string][]facts.EtcdMember{},
 		worked: map[plan.StepID]bool{}, restarted: map[plan.StepID]bool{}}
 	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).AllFacts() {
+		f.Identity.Machine = "machine of " + name
+		if _, exists := s.existing[name]; exists {
+			f.Identity.Cluster, f.Identity.ClusterName = modelClusterID, s.input.Cluster.Name
+		}
 		w.machines[name] = newMachine(f)
 		for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
 			if listed := f.Kubernetes.EtcdOf(etcd).Members; listed != nil {
@@ -80,8 +110,15 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 		}
 		w.full = w.full || len(f.Kubernetes.Etcd.Alarms) > 0
 	}
-	hosts, leaving, _ := w.observeFacts()
-	for _, step := range s.build(t, hosts, leaving).steps {
+	stored := w.initialInventory()
+	for _, h := range s.input.Cluster.With(v1alpha1.ControlPlane) {
+		if _, exists := s.existing[h.Name]; exists {
+			w.machines[h.Name].facts.Inventory = stored
+		}
+	}
+	w.gather()
+	apply := s.applyOperation()
+	for _, step := range s.build(t, apply, w.snapshot(apply.Needs())).Steps {
 		if _, exists := s.existing[step.Host]; exists {
 			w.install(step)
 		}
@@ -95,13 +132,28 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	return w
 }
 
+// initialInventory lists the hosts that are part of the cluster at the start.
+func (w *clusterModel) initialInventory() *facts.Inventory {
+	w.gather()
+	stored, _ := inventory.Desired(w.input.Cluster, w.gathered, nil, nil, nil)
+	stored.Hosts = slices.DeleteFunc(stored.Hosts, func(h facts.InventoryHost) bool {
+		_, exists := w.existing[h.Name]
+		return !exists
+	})
+	for _, l := range w.input.Leaving {
+		l.Machine = w.gathered[l.Name].Identity.Machine
+		stored.Hosts = append(stored.Hosts, l.InventoryHost)
+	}
+	return &stored
+}
+
 // newMachine creates a simulated machine and completes its facts, because test scenarios specify only the facts that
 // affect the order of steps.
 func newMachine(f facts.Host) *machine {
 	k := &f.Kubernetes
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
 	m := &machine{files: map[string]string{}, data: map[string]bool{}, released: map[string]bool{},
-		restarting: map[string]bool{}, broken: map[string]bool{}, registered: k.Joined,
+		restarting: map[string]bool{}, broken: map[string]bool{}, corrupt: map[string]bool{}, registered: k.Joined,
 		inactive: map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true}, localEtcd: k.Manifests["etcd.yaml"] != ""}
 	if k.Joined || len(k.Manifests) > 0 {
 		m.inactive = map[string]bool{systemd.KubeletUnit: k.Checkpoints.Down}
@@ -155,6 +207,8 @@ func (w *clusterModel) install(step plan.Step) {
 			outdated = w.rollout || info.image != k.Manifests[pod+".yaml"]
 		case f.Path == checkpoint.Config:
 			outdated = w.rollout || k.Checkpoints != facts.Checkpoints{}
+		case f.Path == agent.InventoryFile:
+			outdated = len(w.input.Leaving) > 0 || len(m.facts.Inventory.Hosts) != len(w.input.Cluster.Hosts)
 		case f.Path == container.ConfigPath:
 			outdated = w.rollout
 		}
@@ -191,18 +245,21 @@ func (w *clusterModel) hasFault(kind faultKind, host, subject string) bool {
 // heal removes all injected faults.
 func (w *clusterModel) heal() {
 	w.note("the faults are removed")
-	w.faults = nil
+	w.faults, w.healed = nil, true
 	for _, m := range w.machines {
 		clear(m.broken)
 	}
 }
 
-func (w *clusterModel) lost(host string) bool { return w.hasFault(hostIsLost, host, "") }
+func (w *clusterModel) lost(host string) bool {
+	return w.machines[host].gone || w.hasFault(hostIsLost, host, "")
+}
 
 // running reports whether the process of a service is running.
 func (w *clusterModel) running(host, service string) bool {
 	m := w.machines[host]
-	if w.lost(host) || m.restarting[service] || m.broken[service] || w.hasFault(serviceIsDown, host, service) {
+	if w.lost(host) || m.restarting[service] || m.broken[service] || m.corrupt[service] ||
+		w.hasFault(serviceIsDown, host, service) {
 		return false
 	}
 	if service == systemd.KubeletUnit || service == runtimeUnit {
@@ -267,30 +324,6 @@ func countHosts(hosts []string, matches func(string) bool) (n int) {
 	return n
 }
 
-// observeFacts returns the facts of the hosts in the cluster file, the hosts being removed, and the unreachable hosts.
-func (w *clusterModel) observeFacts() (hosts map[string]facts.Host, leaving []facts.Leaver, missing map[string]string) {
-	hosts, missing = map[string]facts.Host{}, map[string]string{}
-	for _, h := range w.input.Cluster.Hosts {
-		if w.lost(h.Name) {
-			missing[h.Name] = "no route to host"
-		} else {
-			hosts[h.Name] = w.factsOf(h.Name)
-		}
-	}
-	for _, l := range w.leaving {
-		m := w.machines[l.Name]
-		if !m.registered && w.member(facts.MainEtcd, l.Name) < 0 && (len(m.owned) == 0 || w.lost(l.Name)) {
-			continue
-		}
-		if l.Host = new(w.factsOf(l.Name)); w.lost(l.Name) {
-			l.Host, l.Unreachable = nil, "no route to host"
-		}
-		leaving = append(leaving, l)
-	}
-	w.leaving = leaving // a removed host is dropped from the inventory
-	return hosts, leaving, missing
-}
-
 func (w *clusterModel) factsOf(host string) facts.Host {
 	f := w.machines[host].facts
 	k := &f.Kubernetes
@@ -305,6 +338,9 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 	m := w.machines[host]
 	e := facts.Etcd{Data: m.data[etcd], Log: m.data[etcd]}
+	if etcd == facts.MainEtcd {
+		e.Restored = m.restoredBy
+	}
 	if m.facts.Kubernetes.Manifests[etcd+".yaml"] == "" {
 		return e
 	}

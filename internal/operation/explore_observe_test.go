@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -27,8 +28,15 @@ func (w *clusterModel) observe(host string, steps []plan.Step) plan.Observation 
 				o.Resources[r.ID().String()] = found
 			}
 		}
-		for id, why := range w.unhealthy(host, s.Ensures) {
-			o.Unhealthy[id] = why
+		for _, p := range s.Ensures {
+			if w.passes(host, p) {
+				continue
+			}
+			o.Unhealthy[p.ID().String()] = "unhealthy"
+			// A probe of a resource that is about to change says nothing about what runs now.
+			if f, follows := p.(resource.Follower); !follows || o.Resources[f.Follows().String()].State == "" {
+				w.round.repairs[s.StepID] = true
+			}
 		}
 	}
 	for _, id := range w.machines[host].owned {
@@ -64,7 +72,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		if pod := podOf(r.ID()); !exists || pod != "" && k.Manifests[pod+".yaml"] == "" {
 			return absent, true
 		}
-		if r.Path == checkpoint.Config && k.KubeletVersion != w.wantedKubelet(host) {
+		if r.Path == checkpoint.Config && k.KubeletVersion != cmp.Or(w.wantedKubelet(host), k.KubeletVersion) {
 			digest = "outdated" // simulate a changed binary path in the unit file
 		}
 		return present("type", "file", "digest", digest, "mode", "0600", "owner", "root:root"), digest != r.Digest
@@ -81,7 +89,32 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case container.StaticPodStarted, kubeapi.RolloutNotStalled:
 		return absent, false
 	case container.StaticPodsGone:
-		return present("runs "+r.Names[0], "yes"), k.Manifests[r.Names[0]+".yaml"] != ""
+		o := present()
+		for _, name := range r.Names {
+			if k.Manifests[name+".yaml"] != "" {
+				o.Values["runs "+name] = "yes"
+			}
+		}
+		return o, len(o.Values) > 0
+	case container.Relisted:
+		return absent, m.relistedFor != r.Since
+	case files.Identity:
+		return absent, m.facts.Identity.Cluster != r.Cluster
+	case files.SetAside:
+		return present("there", "yes"), m.data[etcdOfMemberDir(r)]
+	case etcdmember.BackupFetched:
+		return absent, !m.hasBackup
+	case etcdmember.Restored:
+		o := present("restore", m.restoredBy)
+		if m.data[facts.MainEtcd] && m.restoredBy != r.Restore {
+			o.Blocked = "other data must be set aside first"
+		}
+		return o, m.restoredBy != r.Restore
+	case kubeapi.RolloutUnseen:
+		return w.observeNode(r.Of.API, present("seen", "yes"), !w.restored.statusReset[r.ID()])
+	case kubeapi.Cordon:
+		cordoned := w.machines[r.Node].cordoned
+		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)
 	case credential.NoCAKey:
 		return present(), k.CAs[r.Name].Key
 	case etcdmember.Retired:
@@ -106,10 +139,22 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		node := w.machines[r.Name]
 		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
 	case kubeapi.NodeAbsent:
-		return w.observeNode(r.API, present("registered", "yes"), w.machines[r.Name].registered)
+		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}
 	w.violation("the model does not know %s", r.ID())
 	return absent, false
+}
+
+// nodes returns the names of the Node objects.
+func (w *clusterModel) nodes() []string {
+	names := slices.Clone(w.restored.otherNodes)
+	for name, m := range w.machines {
+		if m.registered {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (w *clusterModel) wantedKubelet(host string) string {

@@ -1,139 +1,19 @@
 package operation
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/upgrade"
-	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
-
-// round holds the state that the test's safety rules need while one plan is running.
-type round struct {
-	*build
-	// missing holds the hosts that were unreachable when the plan was made.
-	missing map[string]string
-	// The failed field holds the steps that failed or were skipped. The repairs field holds the steps whose health
-	// probes failed during planning.
-	failed, repairs map[plan.StepID]bool
-	// disrupted holds, for each service, the hosts on which a step stopped it while it was ready.
-	disrupted map[string][]string
-}
-
-// apply plans and runs until nothing is left, by the same rules as Session.apply.
-func (w *clusterModel) apply() error {
-	var last run.Result
-	var announced plan.Announcement
-	ctx := w.t.Context()
-	for _, f := range w.faults {
-		if f.kind == applyIsKilled {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, w.start.Add(f.at))
-			defer cancel()
-		}
-	}
-	for i := range 70 {
-		p := w.plan()
-		if i == 0 {
-			announced = p.Announcement()
-		}
-		if p.Problems = append(p.Problems, announced.Exceeded(p)...); p.Empty() {
-			return nil
-		}
-		time.Sleep(time.Minute) // simulate the time that the user takes to read the plan
-		var err error
-		last, err = run.Run(ctx, p, run.Options{Host: w.connect, Events: w.record, Broken: last.Broken})
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil || last.Interrupted {
-			w.violation("the engine left steps waiting: %v", err)
-		}
-		if last.Done == 0 || slices.ContainsFunc(last.Failed, isPermanent) {
-			return &engine.IncompleteError{Plan: p, Result: last}
-		}
-	}
-	return errors.New("too many rounds")
-}
-
-func isPermanent(f run.Failure) bool {
-	_, lost := errors.AsType[*agent.LostError](f.Err)
-	return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
-		!errors.Is(f.Err, run.ErrUnsafe)
-}
-
-func (w *clusterModel) plan() *plan.Plan {
-	hosts, leaving, missing := w.observeFacts()
-	b := w.build(w.t, hosts, leaving)
-	w.round = round{build: b, missing: missing, failed: map[plan.StepID]bool{}, repairs: map[plan.StepID]bool{},
-		disrupted: map[string][]string{}}
-	in := plan.Input{Steps: b.steps, Groups: all.Groups(w.input.Cluster), Problems: b.findings, Missing: missing,
-		Hosts: slices.Sorted(maps.Keys(b.byHost)), Found: map[string]plan.Difference{}}
-	var comparison plan.Comparison
-	for _, host := range in.Hosts {
-		if !w.lost(host) {
-			in.Found[host] = comparison.Compare(b.byHost[host], w.observe(host, b.byHost[host]))
-		}
-	}
-	p, err := plan.Make(in)
-	if err != nil {
-		w.t.Fatalf("%v\n%s", err, w.history())
-	}
-	for _, s := range p.Graph {
-		w.round.failed[s.StepID] = w.lost(s.Host)
-		if w.faults == nil && !slices.Contains(w.planned, s.StepID) {
-			w.planned = append(w.planned, s.StepID)
-		}
-	}
-	for _, s := range p.Steps {
-		w.round.repairs[s.StepID] = len(s.Unhealthy) > 0
-	}
-	w.note("plan: %+v", p.Counts())
-	return p
-}
-
-// connect fails for a lost host, and for all hosts once the run has lost the locks of most control-plane and etcd
-// hosts.
-func (w *clusterModel) connect(_ context.Context, host string) (run.Host, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.lost(host) {
-		return nil, &agent.LostError{Host: host, Err: errors.New("no route to host")}
-	}
-	core := w.input.Cluster.CoreHosts()
-	if 2*len(slices.DeleteFunc(slices.Clone(core), func(h v1alpha1.Host) bool { return w.lost(h.Name) })) <= len(core) {
-		return nil, &agent.LostError{Host: "the run", Err: errors.New("the locks are lost")}
-	}
-	return modelHost{w, host}, nil
-}
-
-func (w *clusterModel) record(v event.Event) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	id := plan.StepID{Host: v.Host, Name: v.Step}
-	switch v.Kind {
-	case event.StepStarted:
-		w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
-	case event.StepFailed, event.StepSkipped:
-		w.round.failed[id] = true
-	}
-	w.note("%s %s %s%s", v.Kind, id, v.Message, v.Error)
-}
 
 func (w *clusterModel) note(format string, args ...any) {
 	w.log = append(w.log, fmt.Sprintf("%9s ", time.Since(w.start).Round(time.Millisecond))+fmt.Sprintf(format, args...))
@@ -160,7 +40,7 @@ func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
 // checkStop enforces that a ready service stops only if its quorum survives, and on one host at a time.
 func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	host := step.Host
-	if !w.ready(host, service) {
+	if !w.round.applies() || !w.ready(host, service) {
 		return
 	}
 	if !w.round.repairs[step] {
@@ -191,7 +71,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 
 // drains reports whether the plan drains a node that stays in the cluster.
 func (w *clusterModel) drains(node string) bool {
-	return slices.ContainsFunc(w.round.steps, func(s plan.Step) bool {
+	return slices.ContainsFunc(w.round.Steps, func(s plan.Step) bool {
 		return s.Until != plan.StepID{} && s.Member() == node
 	})
 }
@@ -209,7 +89,7 @@ func (w *clusterModel) checkDrained(step plan.StepID) {
 func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	w.checkPrerequisites(step, "drains a node")
 	h := w.input.Cluster.Host(node)
-	if h == nil || !w.ready(node, systemd.KubeletUnit) {
+	if h == nil || !w.round.applies() || !w.ready(node, systemd.KubeletUnit) {
 		return
 	}
 	for _, other := range w.input.Cluster.Hosts {
@@ -259,6 +139,9 @@ func (w *clusterModel) converge(err error) {
 	}
 	for _, h := range c.Hosts {
 		m := w.machines[h.Name]
+		if m.forced || m.facts.Kubernetes.Restoring != nil {
+			w.violation("%s ends in the middle of a recovery or a restore", h.Name)
+		}
 		if m.drained || c.IsNode(h) && !m.registered || m.data[facts.MainEtcd] != c.HasMember(h) {
 			w.violation("%s ends drained: %t, registered: %t, with data of %v", h.Name, m.drained, m.registered, m.data)
 		}
@@ -267,8 +150,5 @@ func (w *clusterModel) converge(err error) {
 				w.violation("%s ends with an unhealthy %s", h.Name, service)
 			}
 		}
-	}
-	if testing.Verbose() && !w.t.Failed() {
-		w.t.Log("\n" + w.history())
 	}
 }

@@ -2,16 +2,19 @@ package operation
 
 import (
 	"encoding/json"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
@@ -24,23 +27,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// scenario is a test cluster and its desired state. It caches the steps that the components generate, which take most
-// of the test's time. Only one goroutine may use it at a time.
+// scenario is a test cluster and its desired state. It caches the rounds that need the components, which take most of
+// the test's time. Only one goroutine may use it at a time.
 type scenario struct {
-	input all.Input
+	input   all.Input
+	command exploredCommand
 	// existing holds the hosts that are part of the cluster at the start.
 	existing map[string]facts.Kubernetes
 	// planeCAs and workerCAs are the facts of a host that has received its CAs.
 	planeCAs, workerCAs map[string]facts.CA
 	builds              map[string]*build
 	manifests           map[string]manifestInfo // by digest
+	contents            map[string][]byte       // by digest
 }
 
-// build holds the steps that the components generate for one state of the hosts.
+// build holds the round that an operation returns for one state of the hosts.
 type build struct {
-	steps    []plan.Step
-	byHost   map[string][]plan.Step
-	findings []plan.Finding
+	engine.Round
+	err    error
+	byHost map[string][]plan.Step
 	// before holds the direct and indirect prerequisites of each step.
 	before map[plan.StepID]map[plan.StepID]bool
 }
@@ -48,35 +53,64 @@ type build struct {
 // manifestInfo holds the settings of a static Pod that hosts report as facts.
 type manifestInfo struct {
 	image, emulated, etcdServers, eventsServers, keys, initialCluster, initialState string
+	forced                                                                          bool
 }
 
 func newScenario(t *testing.T, r alltest.Recorded) *scenario {
-	s := &scenario{input: r.Input(t), existing: r.Is, builds: map[string]*build{}, manifests: map[string]manifestInfo{}}
+	s := &scenario{input: r.Input(t), existing: r.Is, builds: map[string]*build{}, manifests: map[string]manifestInfo{},
+		contents: map[string][]byte{}, command: applyCommand{}}
 	plane, worker := alltest.RunningHosts(t)
 	s.planeCAs, s.workerCAs = plane.CAs, worker.CAs
 	return s
 }
 
-// build returns the steps for the given host facts, reduced to the resources that the simulation supports.
-func (s *scenario) build(t *testing.T, hosts map[string]facts.Host, leaving []facts.Leaver) *build {
-	key, err := json.Marshal([]any{hosts, leaving})
+func (s *scenario) applyOperation() Apply {
+	return Apply{Components: all.Standard(clustertest.Everything()), Bundles: s.input.Bundles}
+}
+
+// build returns the next round of an operation, reduced to the resources that the model supports.
+func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *build {
+	variant := componentsVariant(op)
+	if variant == "" {
+		return s.newBuild(op, v, false)
+	}
+	key, err := json.Marshal([]any{variant, v.Hosts, v.Leaving})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := s.builds[string(key)]; b != nil {
-		return b
+	if s.builds[string(key)] == nil {
+		s.builds[string(key)] = s.newBuild(op, v, true)
 	}
-	in := s.input
-	in.Hosts, in.Leaving = hosts, leaving
-	steps, findings := all.Standard(clustertest.Everything())(in)
-	b := &build{steps: all.AddPlaceholders(steps, hosts), findings: findings, byHost: map[string][]plan.Step{}}
-	for i := range b.steps {
-		step := &b.steps[i]
-		step.Resources = s.modelled(*step)
+	return s.builds[string(key)]
+}
+
+// componentsVariant distinguishes the operations that call the components. It returns "" for all other operations.
+func componentsVariant(op engine.Operation) string {
+	switch op := op.(type) {
+	case Apply:
+		if op.restored != nil {
+			return "apply after " + op.restored.ID
+		}
+		return "apply"
+	case restoration:
+		if op.Needs().Keys {
+			return fmt.Sprint("stage ", op.stage, " of ", op.ID)
+		}
+	}
+	return ""
+}
+
+func (s *scenario) newBuild(op engine.Operation, v engine.Snapshot, reduce bool) *build {
+	b := &build{byHost: map[string][]plan.Step{}}
+	b.Round, b.err = op.Next(v)
+	for i := range b.Steps {
+		step := &b.Steps[i]
+		if step.Resources = s.withoutContents(step.Resources); reduce {
+			step.Resources = modelledResources(*step)
+		}
 		b.byHost[step.Host] = append(b.byHost[step.Host], *step)
 	}
-	b.before = prerequisites(b.steps)
-	s.builds[string(key)] = b
+	b.before = prerequisites(b.Steps)
 	return b
 }
 
@@ -94,7 +128,7 @@ func prerequisites(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 		}
 		before[id] = map[plan.StepID]bool{}
 		for _, c := range byID[id].Requires {
-			if c.Mostly || c.Needed() < len(c.Of) {
+			if c.Mostly || c.Ended || c.Needed() < len(c.Of) {
 				continue
 			}
 			for _, direct := range c.Of {
@@ -118,19 +152,32 @@ func otherWork(id plan.StepID) files.File {
 	return files.File{Path: "/other/" + id.Name, Digest: "done"}
 }
 
-func (s *scenario) modelled(step plan.Step) []resource.Resource {
+// withoutContents moves the contents of files into the scenario, or planning would spend time on line diffs.
+func (s *scenario) withoutContents(resources []resource.Resource) []resource.Resource {
+	resources = slices.Clone(resources)
+	for i, r := range resources {
+		f, isFile := r.(files.File)
+		if !isFile {
+			continue
+		}
+		if _, parsed := s.manifests[f.Digest]; !parsed && podOf(f.ID()) != "" {
+			s.manifests[f.Digest] = parseManifest(string(f.Content))
+		}
+		if f.Path == facts.KubeletVersionFile {
+			f.Digest = strings.TrimSpace(string(f.Content))
+		}
+		s.contents[f.Digest], f.Content = f.Content, nil
+		resources[i] = f
+	}
+	return resources
+}
+
+func modelledResources(step plan.Step) []resource.Resource {
 	var kept []resource.Resource
 	for _, r := range step.Resources {
 		switch r := r.(type) {
 		case files.File:
-			if podOf(r.ID()) != "" {
-				s.manifests[r.Digest] = parseManifest(string(r.Content))
-			}
-			if r.Path == facts.KubeletVersionFile {
-				r.Digest = strings.TrimSpace(string(r.Content))
-			}
 			if podOf(r.ID()) != "" || slices.Contains(modelledFiles(), r.Path) {
-				r.Content = nil // drop the content, or planning would spend time on line diffs
 				kept = append(kept, r)
 			}
 		case files.Directory:
@@ -143,7 +190,8 @@ func (s *scenario) modelled(step plan.Step) []resource.Resource {
 			}
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
 			etcdmember.Disarmed, etcdmember.BackupBefore, kubeapi.Drain, kubeapi.Node, kubeapi.NodeAbsent,
-			container.StaticPodsGone, container.RuntimeChanged, checkpoint.Valid, credential.NoCAKey:
+			container.StaticPodsGone, container.RuntimeChanged, checkpoint.Valid, credential.NoCAKey,
+			files.Identity, etcdmember.BackupFetched, etcdmember.Restored:
 			kept = append(kept, r)
 		}
 	}
@@ -155,7 +203,7 @@ func (s *scenario) modelled(step plan.Step) []resource.Resource {
 
 func modelledFiles() []string {
 	return []string{checkpoint.Config, container.ConfigPath, facts.KubeletVersionFile, facts.FormedFile,
-		facts.EventsFormedFile, facts.ExternalFile}
+		facts.EventsFormedFile, facts.ExternalFile, agent.InventoryFile}
 }
 
 // podOf returns the name of the static Pod if the resource is its manifest, or "".
@@ -180,6 +228,9 @@ func etcdOfDataDir(id resource.ID) string {
 	return ""
 }
 
+// etcdOfMemberDir returns the name of the etcd cluster whose data the resource sets aside.
+func etcdOfMemberDir(r files.SetAside) string { return path.Base(path.Dir(r.Path)) }
+
 func dataDirID(etcd string) resource.ID { return files.Directory{Path: "/var/lib/" + etcd}.ID() }
 
 var manifestSetting = regexp.MustCompile(`(?m)^[ -]*([\w./-]+)(?:=|: )(.*)$`)
@@ -192,5 +243,5 @@ func parseManifest(content string) manifestInfo {
 	return manifestInfo{image: values["image"], emulated: values["emulated-version"],
 		etcdServers: values["etcd-servers"], eventsServers: values["etcd-servers-overrides"],
 		keys: values[facts.KeysAnnotation], initialCluster: values["initial-cluster"],
-		initialState: values["initial-cluster-state"]}
+		initialState: values["initial-cluster-state"], forced: values["force-new-cluster"] == "true"}
 }

@@ -20,10 +20,10 @@ import (
 var exhaustive = flag.Bool("exhaustive", false,
 	"make TestFailures try every fault at every moment, and more pairs of faults")
 
-// TestFailures injects faults into every test cluster. The components, the planner and the step runner are real; hosts,
-// etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it. Each case
-// applies with some faults, removes them, applies again and requires convergence. To see the events of one case, run it
-// alone with -v.
+// TestFailures injects faults into an apply on every test cluster, and into the other commands on some. The operations,
+// the components, the loop, the planner and the step runner are real; hosts, etcd and nodes are a model
+// (explore_model_test.go) that checks the safety rules whenever a step acts on it. Each case runs a command with some
+// faults, removes them, runs it again and requires convergence. To see the events of one case, run it alone with -v.
 func TestFailures(t *testing.T) {
 	for name, r := range alltest.Topologies(t) {
 		t.Run(name, func(t *testing.T) {
@@ -33,15 +33,26 @@ func TestFailures(t *testing.T) {
 				if rollout && r.Is == nil {
 					continue // a new cluster has nothing to restart
 				}
-				baseline := s.explore(t, trial{rollout: rollout})
-				for _, faults := range faultCases(baseline, rand.New(rand.NewPCG(hash(name), 1))) {
-					if t.Failed() {
-						return // stop at the first failure, whose log is easier to read than a thousand
-					}
-					s.explore(t, trial{rollout: rollout, faults: faults})
-				}
+				s.exploreFaults(t, name, rollout)
 			}
 		})
+	}
+	for name, c := range exploredCommands() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newCommandScenario(t, c).exploreFaults(t, name, false)
+		})
+	}
+}
+
+// exploreFaults runs the scenario without faults, and then with faults in the steps of that run.
+func (s *scenario) exploreFaults(t *testing.T, seed string, rollout bool) {
+	baseline := s.explore(t, trial{rollout: rollout})
+	for _, faults := range faultCases(baseline, rand.New(rand.NewPCG(hash(seed), 1))) {
+		if t.Failed() {
+			return // stop at the first failure, whose log is easier to read than a thousand
+		}
+		s.explore(t, trial{rollout: rollout, faults: faults})
 	}
 }
 
@@ -71,7 +82,8 @@ const (
 	changeBreaks                  // the step succeeds, and the services that it restarted stay down
 	hostIsLost
 	serviceIsDown
-	applyIsKilled // steps in progress finish on their hosts, and no other step starts
+	runIsKilled      // steps in progress finish on their hosts, and no other step starts
+	runIsInterrupted // like runIsKilled, but the program decides when to stop
 )
 
 type injection struct {
@@ -87,8 +99,10 @@ func (f injection) String() string {
 		return fmt.Sprintf("%s %s fails", f.host, f.subject)
 	case changeBreaks:
 		return fmt.Sprintf("%s %s breaks its services", f.host, f.subject)
-	case applyIsKilled:
-		return fmt.Sprintf("apply is killed at %s", f.at)
+	case runIsKilled:
+		return fmt.Sprintf("the run is killed at %s", f.at)
+	case runIsInterrupted:
+		return fmt.Sprintf("the run is interrupted at %s", f.at)
 	case hostIsLost:
 		return fmt.Sprintf("%s is lost at %s", f.host, f.at)
 	}
@@ -100,11 +114,9 @@ func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 	t.Run(c.String(), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w = newModel(t, s, c)
-			if err := w.apply(); len(c.faults) > 0 {
-				w.heal()
-				w.converge(w.apply())
-			} else {
-				w.converge(err)
+			s.command.try(w)
+			if testing.Verbose() && !t.Failed() {
+				t.Log("\n" + w.history())
 			}
 		})
 	})
@@ -118,10 +130,11 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 		return nil
 	}
 	var singles []injection
+	_, applies := baseline.command.(applyCommand)
 	for _, id := range baseline.planned {
 		// A step without changes is given a dummy change so that it can fail. Unless the test is exhaustive, this is
-		// done only once per scenario.
-		if *exhaustive || !baseline.rollout || baseline.worked[id] {
+		// done only once per test cluster.
+		if *exhaustive || applies && !baseline.rollout || baseline.worked[id] {
 			singles = append(singles, injection{kind: stepFails, host: id.Host, subject: id.Name})
 		}
 		if baseline.restarted[id] {
@@ -139,15 +152,23 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 		}
 	}
 	for _, at := range baseline.moments(random, 4)[1:] {
-		singles = append(singles, injection{kind: applyIsKilled, at: at})
+		singles = append(singles, injection{kind: runIsKilled, at: at})
+	}
+	if !applies || *exhaustive {
+		for _, at := range baseline.moments(random, 6)[1:] {
+			singles = append(singles, injection{kind: runIsInterrupted, at: at})
+		}
 	}
 	var cases [][]injection
 	for _, f := range singles {
 		cases = append(cases, []injection{f})
 	}
-	pairs := 15
-	if *exhaustive {
+	pairs := 5
+	switch {
+	case *exhaustive:
 		pairs = 500
+	case applies:
+		pairs = 15
 	}
 	for range pairs {
 		cases = append(cases, []injection{singles[random.IntN(len(singles))], singles[random.IntN(len(singles))]})

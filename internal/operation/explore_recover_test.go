@@ -1,0 +1,67 @@
+package operation
+
+import (
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+)
+
+// recoverCommand recovers the main etcd from one host, and then applies.
+type recoverCommand struct {
+	from          string
+	corrupt, gone []string
+}
+
+func (c recoverCommand) try(w *clusterModel) {
+	for _, name := range c.corrupt {
+		w.machines[name].corrupt[facts.MainEtcd] = true
+	}
+	for _, name := range c.gone {
+		w.machines[name].gone = true
+	}
+	err := c.run(w)
+	if len(w.faults) == 1 && w.suffers(runIsInterrupted) && w.forcedAt > 0 && w.faults[0].at > w.forcedAt && err != nil {
+		w.violation("an interrupt ends the recovery after the new cluster was forced: %v", err)
+	}
+	if len(w.faults) > 0 {
+		w.heal()
+		err = c.run(w)
+	}
+	if err != nil {
+		w.violation("the recovery does not converge: %v", err)
+	}
+	w.converge(w.apply())
+}
+
+// run does what RecoverEtcd does. It succeeds if there is nothing left to recover.
+func (c recoverCommand) run(w *clusterModel) error {
+	w.gather()
+	if err := w.lock(component.Context{Hosts: w.gathered}.Reachable(w.input.Cluster.CoreHosts())); err != nil {
+		return err
+	}
+	op, effects, err := newRecovery(w.snapshot(recovery{}.Needs()), clustertest.Everything(), facts.MainEtcd, c.from)
+	if err != nil {
+		return err
+	}
+	w.reachedByRecovery = w.gathered
+	if !effects.Again || !w.planOf(op.at(restartNormally)).Empty() {
+		err = w.run(op)
+	}
+	if forced, quorum := w.machines[c.from].forced, w.quorum(facts.MainEtcd); err == nil && (forced || !quorum) {
+		w.violation("the recovery reports success, with --force-new-cluster: %t, with a quorum: %t", forced, quorum)
+	}
+	return err
+}
+
+// forceNewCluster makes the member a cluster of its own, which is safe only after the other members have stopped.
+func (a *action) forceNewCluster(etcd string) {
+	for name := range a.reachedByRecovery {
+		if m := a.machines[name]; m != a.m && (m.data[etcd] || m.facts.Kubernetes.Manifests[etcd+".yaml"] != "") {
+			a.violation("%s forces a new cluster while %s has a member", a.step, name)
+		}
+	}
+	a.members[etcd] = []facts.EtcdMember{a.members[etcd][a.member(etcd, a.step.Host)]}
+	a.forcedAt = time.Since(a.start)
+}
