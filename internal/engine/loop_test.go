@@ -129,7 +129,8 @@ func loopSteps(names ...string) (steps []plan.Step) {
 
 // completeRound returns a complete round in which the step named "last" records success.
 func completeRound(steps []plan.Step, findings ...plan.Finding) engine.Round {
-	return engine.Round{Steps: steps, Findings: findings, Complete: &engine.Complete{Hosts: []string{"m1"}, Last: "last"}}
+	return engine.Round{Steps: steps, Findings: findings,
+		Complete: &engine.Complete{Hosts: []string{"m1"}, Last: "last"}}
 }
 
 func TestLoopRules(t *testing.T) {
@@ -160,7 +161,8 @@ func TestLoopRules(t *testing.T) {
 
 		"a failure ends the run": {op: scripted(round{Steps: loopSteps("a", "b"), Then: then("c")}),
 			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "m1: a is broken"},
-		"a retry repeats only what is left": {op: scripted(round{Steps: loopSteps("a", "b"), Retries: 2, Then: then("c")}),
+		"a retry repeats only what is left": {
+			op:       scripted(round{Steps: loopSteps("a", "b"), Retries: 2, Then: then("c")}),
 			failures: map[string]int{"b": 2}, want: "a, b fails, b fails, b, c"},
 		"retries are limited": {op: scripted(round{Steps: loopSteps("a"), Retries: 1, Then: then("b")}),
 			failures: map[string]int{"a": 2}, want: "a fails, a fails", wantErr: "a is broken"},
@@ -170,9 +172,12 @@ func TestLoopRules(t *testing.T) {
 
 		"keep going reports the failure": {op: scripted(round{Steps: loopSteps("a"), KeepGoing: true, Then: then("b")}),
 			failures: map[string]int{"a": 1}, want: "a fails, b", wantErr: "a is broken"},
-		"keep going reports all failures": {op: scripted(round{Steps: loopSteps("a"), KeepGoing: true, Then: then("b")}),
-			failures: map[string]int{"a": 1, "b": 1}, want: "a fails, b fails", wantErr: "a is broken\nm1: b is broken"},
-		"keep going obeys an interrupt": {op: scripted(round{Steps: loopSteps("a", "b"), KeepGoing: true, Then: then("c")}),
+		"keep going reports all failures": {
+			op:       scripted(round{Steps: loopSteps("a"), KeepGoing: true, Then: then("b")}),
+			failures: map[string]int{"a": 1, "b": 1}, want: "a fails, b fails",
+			wantErr: "a is broken\nm1: b is broken"},
+		"keep going obeys an interrupt": {
+			op:          scripted(round{Steps: loopSteps("a", "b"), KeepGoing: true, Then: then("c")}),
 			interruptIn: "a", want: "a", wantErr: "interrupted"},
 
 		"an interrupt ends the run": {op: scripted(round{Steps: loopSteps("a"), Then: then("b", "c")}),
@@ -184,7 +189,8 @@ func TestLoopRules(t *testing.T) {
 			op:          scripted(round{Steps: loopSteps("a", "b"), Irreversible: true, Then: then("c")}),
 			interruptIn: "a", want: "a", wantErr: "interrupted"},
 
-		"a refused step fails the round": {op: scripted(round{Steps: loopSteps("a"), Refused: refused, Then: then("b")}),
+		"a refused step fails the round": {
+			op:   scripted(round{Steps: loopSteps("a"), Refused: refused, Then: then("b")}),
 			want: "a", wantErr: "m2 is refused"},
 		"a refused step fails a round without work": {op: scripted(round{Refused: refused}), wantErr: "m2 is refused"},
 
@@ -195,7 +201,8 @@ func TestLoopRules(t *testing.T) {
 			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "a is broken"},
 
 		"a loss blocks": {op: scripted(completeRound(loopSteps("a"), loss("data"))), wantErr: "this loses data"},
-		"a loss blocks a partial round": {op: scripted(round{Steps: loopSteps("a"), Findings: []plan.Finding{loss("data")}}),
+		"a loss blocks a partial round": {
+			op:      scripted(round{Steps: loopSteps("a"), Findings: []plan.Finding{loss("data")}}),
 			wantErr: "this loses data"},
 		"force overrides a confirmed loss in every round": {force: true, want: "a, b, verify",
 			op: scripted(completeRound(loopSteps("a"), loss("data")), completeRound(loopSteps("b"), loss("data")))},
@@ -217,7 +224,8 @@ func TestLoopRules(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				target := &loopTarget{failures: c.failures, orphans: c.orphans, interrupt: cancel, interruptIn: c.interruptIn}
+				target := &loopTarget{failures: c.failures, orphans: c.orphans, interrupt: cancel,
+					interruptIn: c.interruptIn}
 				confirmations := 0
 				_, err := engine.Loop{Target: target, Events: func(event.Event) {}, Force: c.force,
 					Hooks: engine.Hooks{

@@ -154,7 +154,8 @@ func newMachine(f facts.Host) *machine {
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
 	m := &machine{files: map[string]string{}, data: map[string]bool{}, released: map[string]bool{},
 		restarting: map[string]bool{}, broken: map[string]bool{}, corrupt: map[string]bool{}, registered: k.Joined,
-		inactive: map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true}, localEtcd: k.Manifests["etcd.yaml"] != ""}
+		inactive:  map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true},
+		localEtcd: k.Manifests["etcd.yaml"] != ""}
 	if k.Joined || len(k.Manifests) > 0 {
 		m.inactive = map[string]bool{systemd.KubeletUnit: k.Checkpoints.Down}
 		k.KubeletVersion = cmp.Or(k.KubeletVersion, component.APIVersion(f), "v1.37.1")

@@ -22,14 +22,12 @@ func (c recoverCommand) try(w *clusterModel) {
 		w.machines[name].gone = true
 	}
 	err := c.run(w)
-	if len(w.faults) == 1 && w.suffers(runIsInterrupted) && w.forcedAt > 0 && w.faults[0].at > w.forcedAt && err != nil {
+	onlyInterrupted := len(w.faults) == 1 && w.suffers(runIsInterrupted)
+	if err != nil && onlyInterrupted && w.forcedAt > 0 && w.faults[0].at > w.forcedAt {
 		w.violation("an interrupt ends the recovery after the new cluster was forced: %v", err)
 	}
-	if len(w.faults) > 0 {
-		w.heal()
-		err = c.run(w)
-	}
-	if err != nil {
+	w.heal()
+	if err := c.run(w); err != nil {
 		w.violation("the recovery does not converge: %v", err)
 	}
 	w.converge(w.apply())
