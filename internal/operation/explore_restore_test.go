@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -142,4 +144,11 @@ func (a *action) checkPruned(pod string) {
 		a.violation("%s starts %s before the obsolete state is pruned", a.step, pod)
 	}
 	r.unfinished = false
+}
+
+// A restore that cannot record that it has begun must stop nothing, because a later apply would not be blocked.
+func TestRestoreStopsNothingBeforeItIsRecorded(t *testing.T) {
+	newCommandScenario(t, exploredCommands()["restore on one host"]).explore(t, trial{faults: []injection{
+		{kind: stepFails, host: "cp1", subject: restoreBegins},
+		{kind: stepFails, host: "cp1", subject: facts.MainEtcd + etcd.Ends}}})
 }

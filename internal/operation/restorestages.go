@@ -76,7 +76,13 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 		}
 	case stopCluster:
-		round.Steps = append(r.markSteps(v), r.stopSteps(v)...)
+		marks, stops := r.markSteps(v), r.stopSteps(v)
+		for i := range stops { // without the record, nothing would keep an apply away from the half-stopped cluster
+			for _, mark := range marks {
+				stops[i].Requires = append(stops[i].Requires, plan.After(mark.StepID))
+			}
+		}
+		round.Steps = append(marks, stops...)
 	case startAPI:
 		whole, err := r.restoredCluster(v)
 		if err != nil {
