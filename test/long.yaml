@@ -31,7 +31,7 @@ areas:
     internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/client/agent,
     internal/host/gather, internal/host/owned, internal/host/server]
   nodes: [internal/component/kubelet, internal/component/node, internal/component/leave, internal/resource/kubeapi,
-    internal/client/kube]
+    internal/resource/kubenode, internal/resource/workload, internal/resource/keyrotation, internal/client/kube]
   etcd: [internal/component/etcd, internal/component/controlplane, internal/resource/etcdmember,
     internal/resource/mount, internal/client/etcd, distro/etcd]
   endpoint: [internal/component/loadbalancer]
@@ -74,9 +74,9 @@ tests:
     needs: [calico]
     covers: [network]
   - name: reencryption
-    run: hack/with-programs.sh ./internal/resource/kubeapi -run TestRewritten
+    run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     needs: [bundles]
-    covers: [internal/resource/kubeapi]
+    covers: [internal/resource/kubeapi, internal/resource/keyrotation]
   - name: registry-programs
     run: hack/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]

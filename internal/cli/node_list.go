@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -35,7 +35,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 }
 
 // nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.
-func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubeapi.NodeFound, *cluster.Cluster, error) {
+func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubenode.NodeFound, *cluster.Cluster, error) {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {
 		return nil, nil, err

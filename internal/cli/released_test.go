@@ -25,7 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -103,7 +103,7 @@ func jsonOutputs() map[string]any {
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
 		"certificates": status.CertificateList{}, "explain": report.Field{}, "import": importer.Report{},
-		"join-command": operation.JoinInfo{}, "node add": report.EditResult{}, "node list": kubeapi.NodeFound{},
+		"join-command": operation.JoinInfo{}, "node add": report.EditResult{}, "node list": kubenode.NodeFound{},
 		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": report.Version{},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component declares one part of a cluster, with everything that other parts need to know about it. Fields that do not
@@ -47,7 +48,7 @@ type Component struct {
 	// Reports returns the detailed reports to collect from a host.
 	Reports func(*cluster.Cluster, v1alpha1.Host) []resource.Report
 	// Rollouts returns the component's workloads in the cluster.
-	Rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
+	Rollouts func(*cluster.Cluster, kubeapi.API) []workload.Rollout
 }
 
 // List holds the components of a cluster.
@@ -117,8 +118,8 @@ func (l List) Health(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Re
 }
 
 // Rollouts returns the workloads of all components: first the add-ons that users know, then Kubewright's own.
-func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
-	var addons, own []kubeapi.Rollout
+func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
+	var addons, own []workload.Rollout
 	for _, one := range l {
 		if one.Rollouts == nil {
 			continue
@@ -135,7 +136,7 @@ func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 }
 
 // AsProbes converts rollouts to probes, for use in plan.Step.Ensures.
-func AsProbes(rollouts []kubeapi.Rollout) (probes []resource.Probe) {
+func AsProbes(rollouts []workload.Rollout) (probes []resource.Probe) {
 	for _, r := range rollouts {
 		probes = append(probes, r)
 	}

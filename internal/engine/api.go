@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // WithAPI calls the given function for the first control plane whose API server is ready. If the connection to that
@@ -43,10 +44,10 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 }
 
 // Nodes returns the Node objects, sorted by name. It takes no locks.
-func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
-	var nodes []kubeapi.NodeFound
+func (s *Session) Nodes(ctx context.Context) ([]kubenode.NodeFound, error) {
+	var nodes []kubenode.NodeFound
 	err := s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := kubeapi.NodesReport{API: api}
+		report := kubenode.NodesReport{API: api}
 		found, err := client.Look(ctx, []resource.Report{report})
 		if err != nil {
 			return err

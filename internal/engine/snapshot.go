@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // Needs selects the parts of a snapshot that cost further connections or queries.
@@ -67,7 +67,7 @@ type Snapshot struct {
 	// External is the state of the external etcd, and ExternalErrors reports the queries of it that failed.
 	External       etcd.External
 	ExternalErrors []plan.Finding
-	Nodes          []kubeapi.NodeFound
+	Nodes          []kubenode.NodeFound
 	// Preflight holds the findings of the checks that precede a change. ToInstall holds those of them that name a
 	// component, such as a network plugin, that the user still has to install.
 	Preflight, ToInstall []plan.Finding

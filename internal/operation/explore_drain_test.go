@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 type drainCommand struct {
@@ -32,8 +32,8 @@ func (c drainCommand) try(w *clusterModel) {
 // checkNodeChanges enforces that a drain changes only its node, and records the user's cordon first.
 func (a *action) checkNodeChanges(op Node, r resource.Resource) {
 	switch r.ID() {
-	case kubeapi.Cordon{Node: op.node}.ID():
-	case kubeapi.Drain{Node: op.node}.ID():
+	case kubenode.Cordon{Node: op.node}.ID():
+	case kubenode.Drain{Node: op.node}.ID():
 		if !a.machines[op.node].cordoned {
 			a.violation("%s evicts Pods before the cordon is recorded", a.step)
 		}

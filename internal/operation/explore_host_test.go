@@ -19,8 +19,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // modelHost simulates the agent on a host. It lacks the agent's own protection of etcd data, so that the order of steps
@@ -195,9 +196,9 @@ func (a *action) apply(r resource.Resource) error {
 	case container.Relisted:
 		a.stop(apiServer, scheduler, systemd.KubeletUnit)
 		a.m.relistedFor = r.Since
-	case kubeapi.RolloutUnseen:
+	case workload.RolloutUnseen:
 		a.restored.statusReset[r.ID()] = true
-	case kubeapi.Cordon:
+	case kubenode.Cordon:
 		a.machines[r.Node].cordoned = r.Cordoned
 	case files.Directory:
 		a.own(r.ID())
@@ -216,7 +217,7 @@ func (a *action) apply(r resource.Resource) error {
 		}
 	case credential.NoCAKey:
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
-	case kubeapi.Drain:
+	case kubenode.Drain:
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}
@@ -225,7 +226,7 @@ func (a *action) apply(r resource.Resource) error {
 		}
 		a.checkDrain(a.step, r.Node)
 		a.machines[r.Node].drained = true
-	case kubeapi.Node:
+	case kubenode.Node:
 		if !a.ready(r.Name, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not report")
 		}
@@ -233,7 +234,7 @@ func (a *action) apply(r resource.Resource) error {
 			a.checkPrerequisites(a.step, "uncordons the node")
 		}
 		a.machines[r.Name].registered, a.machines[r.Name].drained = true, false
-	case kubeapi.NodeAbsent:
+	case kubenode.Absent:
 		if a.input.Cluster.Host(r.Name) != nil || r.Name == foreignNode {
 			a.violation("%s deletes a node of the cluster file, or one that was joined by other means", a.step)
 		}

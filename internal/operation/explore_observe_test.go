@@ -14,7 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // observe returns what the agent of a host would report for its steps.
@@ -86,7 +88,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case container.RuntimeChanged:
 		return present("runtime", k.Runtime), k.Runtime == r.From
 	// These repair actions fix none of the injected faults, so they never have work to do.
-	case container.StaticPodStarted, kubeapi.RolloutNotStalled:
+	case container.StaticPodStarted, workload.RolloutNotStalled:
 		return absent, false
 	case container.StaticPodsGone:
 		o := present()
@@ -110,9 +112,9 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 			o.Blocked = "other data must be set aside first"
 		}
 		return o, m.restoredBy != r.Restore
-	case kubeapi.RolloutUnseen:
+	case workload.RolloutUnseen:
 		return w.observeNode(r.Of.API, present("seen", "yes"), !w.restored.statusReset[r.ID()])
-	case kubeapi.Cordon:
+	case kubenode.Cordon:
 		cordoned := w.machines[r.Node].cordoned
 		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)
 	case credential.NoCAKey:
@@ -131,14 +133,14 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeMember(r.Client, absent, !slices.Contains(w.voters(etcdOfClient(r.Client)), r.Name))
 	case etcdmember.Absent:
 		return w.observeMember(r.Client, present(), w.member(etcdOfClient(r.Client), r.Name) >= 0)
-	case kubeapi.Drain:
+	case kubenode.Drain:
 		node := w.machines[r.Node]
-		pods := kubeapi.DrainDetails{Pods: []kubeapi.PodToEvict{{Name: "default/app"}}}
+		pods := kubenode.DrainDetails{Pods: []kubenode.PodToEvict{{Name: "default/app"}}}
 		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
-	case kubeapi.Node:
+	case kubenode.Node:
 		node := w.machines[r.Name]
 		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
-	case kubeapi.NodeAbsent:
+	case kubenode.Absent:
 		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}
 	w.violation("the model does not know %s", r.ID())
@@ -222,11 +224,11 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 		return w.ready(host, runtimeUnit)
 	case etcdmember.Healthy:
 		return w.ready(p.URLs[0], etcdOfClient(p.Client))
-	case kubeapi.NodeReady:
+	case kubenode.Ready:
 		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, systemd.KubeletUnit)
-	case kubeapi.CriticalPodsRun:
+	case kubenode.CriticalPodsRun:
 		return w.apiReady() && w.ready(p.Node, systemd.KubeletUnit)
-	case kubeapi.Rollout:
+	case workload.Rollout:
 		return w.apiReady()
 	}
 	return true

@@ -22,7 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -189,7 +189,7 @@ func modelledResources(step plan.Step) []resource.Resource {
 				kept = append(kept, r)
 			}
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
-			etcdmember.Disarmed, etcdmember.BackupBefore, kubeapi.Drain, kubeapi.Node, kubeapi.NodeAbsent,
+			etcdmember.Disarmed, etcdmember.BackupBefore, kubenode.Drain, kubenode.Node, kubenode.Absent,
 			container.StaticPodsGone, container.RuntimeChanged, checkpoint.Valid, credential.NoCAKey,
 			files.Identity, etcdmember.BackupFetched, etcdmember.Restored:
 			kept = append(kept, r)

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // round holds the state that the test's safety rules need while one plan is running.
@@ -193,7 +193,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	}
 	if needs.Nodes {
 		for _, name := range w.nodes() {
-			v.Nodes = append(v.Nodes, kubeapi.NodeFound{Name: name})
+			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name})
 		}
 	}
 	return v

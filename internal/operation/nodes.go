@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // UnknownNodeError reports that the cluster has no node with the given name.
@@ -52,11 +53,11 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	api := kubeapi.API{Servers: v.Cluster.APIServers(host)}
 	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
-		Resources: []resource.Resource{kubeapi.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
+		Resources: []resource.Resource{kubenode.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
 	switch {
 	case n.drain:
 		step.Name = "drain " + n.node
-		step.Resources = append(step.Resources, kubeapi.Drain{API: api, Node: n.node, Timeout: n.timeout})
+		step.Resources = append(step.Resources, kubenode.Drain{API: api, Node: n.node, Timeout: n.timeout})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}
@@ -78,7 +79,7 @@ func (n Node) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) e
 
 func checkNodeExists(ctx context.Context, s *engine.Session, node string) error {
 	known, err := s.Nodes(ctx)
-	if err != nil || slices.ContainsFunc(known, func(n kubeapi.NodeFound) bool { return n.Name == node }) {
+	if err != nil || slices.ContainsFunc(known, func(n kubenode.NodeFound) bool { return n.Name == node }) {
 		return err
 	}
 	unknown := &UnknownNodeError{Name: node}

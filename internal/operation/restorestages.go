@@ -20,7 +20,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // restoreStage is a stage of a restore. Each can be repeated, so an interrupted restore starts again from the first.
@@ -197,12 +199,12 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 	for _, n := range v.Nodes {
 		if h := c.Host(n.Name); h == nil && slices.Contains(r.hostsThen, n.Name) || h != nil && !c.IsNode(*h) {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
-				Resources: []resource.Resource{kubeapi.NodeAbsent{API: api, Name: n.Name}}})
+				Resources: []resource.Resource{kubenode.Absent{API: api, Name: n.Name}}})
 		}
 	}
 	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
 	for _, w := range all.Declared().Rollouts(c, api) {
-		past.Resources = append(past.Resources, kubeapi.RolloutUnseen{Of: w})
+		past.Resources = append(past.Resources, workload.RolloutUnseen{Of: w})
 	}
 	return append(steps, past)
 }

@@ -32,6 +32,8 @@ var layers = []string{
 	"resource/container/*",
 	"resource/container/containerd",
 	"resource/*",
+	"resource/kubenode",
+	"resource/kubeapi",
 	"resource/container resource/credential",
 	"resource/files",
 	"resource/systemd config/kubeconfig",

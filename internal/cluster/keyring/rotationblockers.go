@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -62,7 +62,7 @@ func (r rotations) reports() map[string][]resource.Report {
 		}
 	}
 	asks := component.Executor(r.cluster, r.hosts)
-	var holders kubeapi.HoldersReport
+	var holders keyrotation.HoldersReport
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
 		c, k := r.lockoutRisk(m), r.keys.State.Key(name)
@@ -79,9 +79,9 @@ func (r rotations) reports() map[string][]resource.Report {
 		if c.tokens {
 			back = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
 			holders.KeyID = pki.KeyID([]byte(k.New))
-			ask(r.cluster.Nodes(), kubeapi.PodTokensReport{KeyID: holders.KeyID})
+			ask(r.cluster.Nodes(), keyrotation.PodTokensReport{KeyID: holders.KeyID})
 		}
-		ask(r.cluster.With(v1alpha1.ControlPlane), kubeapi.CredentialsReport{AuditLog: controlplane.AuditLog,
+		ask(r.cluster.With(v1alpha1.ControlPlane), keyrotation.CredentialsReport{AuditLog: controlplane.AuditLog,
 			Since: k.Since[rotation.Issuing].Add(-back), Tokens: c.tokens})
 	}
 	if holders.API.Servers != nil {
@@ -181,8 +181,8 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 			unknown = append(unknown, host+" ("+why+")")
 		}
 	}
-	var has kubeapi.Holders
-	get(component.Executor(r.cluster, r.hosts), kubeapi.HoldersReport{}, &has)
+	var has keyrotation.Holders
+	get(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &has)
 	if !w.move.Forgets() {
 		w.add("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
 			return r.cluster.Host(node) != nil
@@ -193,11 +193,11 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 		w.add("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
 			" into their caBundle, issue new certificates for their servers, then apply again")
 	} else {
-		var uses []kubeapi.CredentialUse
+		var uses []keyrotation.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
-			var here []kubeapi.CredentialUse
+			var here []keyrotation.CredentialUse
 			if !r.cluster.Audit.Disabled {
-				get(h.Name, kubeapi.CredentialsReport{Tokens: c.tokens}, &here)
+				get(h.Name, keyrotation.CredentialsReport{Tokens: c.tokens}, &here)
 			}
 			uses = append(uses, here...)
 		}
@@ -216,7 +216,7 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 		var pods []string
 		for _, h := range r.cluster.Nodes() {
 			var here []string
-			get(h.Name, kubeapi.PodTokensReport{}, &here)
+			get(h.Name, keyrotation.PodTokensReport{}, &here)
 			pods = append(pods, here...)
 		}
 		w.add("Secrets with old tokens", has.Secrets,
@@ -229,7 +229,7 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 // staleClients returns the clients that used an old credential and have not started using a new one since. The audit
 // log does not record who signed a credential, so a credential counts as old if it first appeared before all control
 // planes signed with the new key.
-func (r rotations) staleClients(uses []kubeapi.CredentialUse, k rotation.Key) []string {
+func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key) []string {
 	first := map[string]time.Time{}
 	for _, u := range uses {
 		if at, seen := first[u.Credential]; !seen || u.First.Before(at) {
@@ -259,7 +259,7 @@ func (r rotations) staleClients(uses []kubeapi.CredentialUse, k rotation.Key) []
 
 // isControlPlaneAdmin reports whether a request used admin.conf on a control plane. The rotation renews that file
 // itself.
-func (r rotations) isControlPlaneAdmin(u kubeapi.CredentialUse) bool {
+func (r rotations) isControlPlaneAdmin(u keyrotation.CredentialUse) bool {
 	return (u.User == "kubernetes-admin" || u.User == "kubernetes-super-admin") &&
 		slices.ContainsFunc(r.cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
 			// If the host is also a load balancer, requests from anywhere have its address as their source.

@@ -8,13 +8,13 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 )
 
 func TestWhoIsBehind(t *testing.T) {
 	now := time.Now()
-	use := func(credential, user, pod string, first, last time.Duration) kubeapi.CredentialUse {
-		return kubeapi.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
+	use := func(credential, user, pod string, first, last time.Duration) keyrotation.CredentialUse {
+		return keyrotation.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
 			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
 	}
 	c := clustertest.RingCluster(t, "")
@@ -22,7 +22,7 @@ func TestWhoIsBehind(t *testing.T) {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 	}
 	r := rotations{cluster: c, now: now}
-	got := r.staleClients([]kubeapi.CredentialUse{
+	got := r.staleClients([]keyrotation.CredentialUse{
 		use("a", "idle", "", 50, 40), use("b", "gone", "", 300, 200),
 		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
 		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // Preview holds the reports of the hosts before an upgrade.
@@ -41,7 +42,7 @@ func (v Preview) Reports() map[string][]resource.Report {
 		}
 		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
 		if h.Name == component.Executor(c, v.Hosts) {
-			all[h.Name] = append(all[h.Name], kubeapi.DrainsReport{API: apis.API}, kubeapi.NodesReport{API: apis.API})
+			all[h.Name] = append(all[h.Name], kubenode.DrainsReport{API: apis.API}, kubenode.NodesReport{API: apis.API})
 		}
 	}
 	return all

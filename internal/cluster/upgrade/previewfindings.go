@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // MinImageFree is the share of the image file system below which the kubelet evicts Pods by default.
@@ -33,11 +34,11 @@ func (v Preview) Findings() []plan.Finding {
 			rooms      []measure.Room
 			apis       []kubeapi.EndingAPI
 			hindrances []string
-			nodes      []kubeapi.NodeFound
+			nodes      []kubenode.NodeFound
 		)
 		into := map[string]any{
 			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
-			kubeapi.DrainsReport{}.ID().Kind: &hindrances, kubeapi.NodesReport{}.ID().Kind: &nodes,
+			kubenode.DrainsReport{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
 		}
 		for _, r := range reports[h.Name] {
 			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
@@ -96,7 +97,7 @@ func (v Preview) imageSize(from string) (size int64) {
 }
 
 // skew warns about nodes that will not be upgraded and would exceed the supported version skew.
-func (v Preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
+func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 	var list []plan.Finding
 	for _, n := range nodes {
 		if _, upgraded := v.Hosts[n.Name]; upgraded || !semver.IsValid(n.Kubelet) ||

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 func TestPreview(t *testing.T) {
@@ -24,7 +25,7 @@ func TestPreview(t *testing.T) {
 				{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 		}}})
 	}
-	disk, nodes := kernel.RoomReport{}.ID(), kubeapi.NodesReport{}.ID()
+	disk, nodes := kernel.RoomReport{}.ID(), kubenode.NodesReport{}.ID()
 	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }
 	for _, c := range []struct {
 		name, from string
@@ -37,10 +38,10 @@ func TestPreview(t *testing.T) {
 		{"too little", "v1.37.1", disk, free(249), "need about 100MiB in /d, which leaves less than 15 %"},
 		{"no bundle for the old version", "v1.37.0", disk, free(251), "need about 140MiB"},
 		{"the report fails", "v1.37.1", disk, errors.New("I/O error"), "could not run: I/O error"},
-		{"within the skew", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
-		{"a foreign node", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},
+		{"within the skew", "v1.36.8", nodes, []kubenode.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
+		{"a foreign node", "v1.36.8", nodes, []kubenode.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},
 			"x is not in the cluster file, so its kubelet stays at v1.33.9"},
-		{"a host that is off", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
+		{"a host that is off", "v1.36.8", nodes, []kubenode.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
 			"w1 is unreachable"},
 		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},

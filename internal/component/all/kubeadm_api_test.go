@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // served is an in-memory API server, and the objects created in it.
@@ -61,7 +62,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 			Name: "bootstrap-token-abcdef"})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Node:
+	case kubenode.Node:
 		if r.Name != "cp1" {
 			return nil
 		}

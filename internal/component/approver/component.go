@@ -4,6 +4,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component returns the component that approves kubelet serving certificates.
@@ -16,6 +17,6 @@ func Component() component.Component {
 	}
 }
 
-func rollouts(_ *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
-	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "kubewright-approver"}}
+func rollouts(_ *cluster.Cluster, api kubeapi.API) []workload.Rollout {
+	return []workload.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "kubewright-approver"}}
 }

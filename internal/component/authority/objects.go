@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -42,14 +43,14 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}{{rotation.Kubernetes, "client-ca-file"}, {rotation.FrontProxy, "requestheader-client-ca-file"}} {
 		if k := in.Keys.Key(of.name); k.From > 0 {
 			s.Resources = append(s.Resources,
-				kubeapi.AggregationCAs{API: in.API, Key: of.key, Certificates: k.Trust(), Retired: k.Retired})
+				keyrotation.AggregationCAs{API: in.API, Key: of.key, Certificates: k.Trust(), Retired: k.Retired})
 		}
 	}
 	if k := in.Keys.Key(rotation.Kubernetes); k.Stage == rotation.Trusting || k.Stage == rotation.Retiring {
-		s.Ensures = append(s.Ensures, kubeapi.RootCAPublished{API: in.API, Certificates: k.Trust()})
+		s.Ensures = append(s.Ensures, keyrotation.RootCAPublished{API: in.API, Certificates: k.Trust()})
 	}
 	if k := in.Keys.Key(rotation.ServiceAccounts); k.Stage == rotation.Retiring {
-		s.Resources = append(s.Resources, kubeapi.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
+		s.Resources = append(s.Resources, keyrotation.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
 	}
 	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued && !in.Urgent {
 		s.Resources = append(s.Resources, rewritten(in, k))
@@ -63,14 +64,14 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // rewritten returns the resource that re-encrypts stored objects with key k. It connects to etcd with the same settings
 // as the API servers.
-func rewritten(in component.Context, k rotation.Key) kubeapi.Rewritten {
+func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
 	urls := func(e cluster.EtcdCluster) (list []string) {
 		for _, m := range e.Hosts {
 			list = append(list, e.ClientURL(m))
 		}
 		return list
 	}
-	r := kubeapi.Rewritten{
+	r := keyrotation.Rewritten{
 		API: in.API, Marker: k.Marker, Resources: k.Resources,
 		Prefix: cmp.Or(in.Hosts[in.Executor].Kubernetes.Settings[facts.EtcdPrefix], "/registry"),
 		Etcd:   urls(in.Cluster.MainEtcd()), EventsEtcd: urls(in.Cluster.EventsEtcd()),
@@ -90,7 +91,7 @@ func tokenSteps(in component.Context) []plan.Step {
 		return nil
 	}
 	var steps []plan.Step
-	tokens := []resource.Resource{kubeapi.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
+	tokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -207,7 +208,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, joined)
 	}
 	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // a kubelet that is joining now registers its Node anyway
-		list = append(list, kubeapi.NodeRegistered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
+		list = append(list, kubenode.Registered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
 		list = append(list, podRules(in)...)
 	}
 	if in.Cluster.IsNode(h) {

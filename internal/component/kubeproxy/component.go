@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component returns the kube-proxy component.
@@ -49,10 +50,10 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return list
 }
 
-func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if c.KubeProxy.Disabled {
 		return nil
 	}
-	return []kubeapi.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
-		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
+	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
+		Rounds: workload.RoundsOf(len(c.Nodes()))}}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
@@ -134,7 +134,7 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 	drain := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Leaves: l.Name, Requires: begin,
 		Needs:     []plan.Goal{component.Access},
-		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
+		Resources: []resource.Resource{kubenode.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
 	}
 	steps = append(steps, drain)
 	done := []plan.Condition{plan.After(drain.StepID)}
@@ -161,7 +161,7 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 	node := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"}, Leaves: l.Name, Requires: done,
 		Needs:     needs,
-		Resources: []resource.Resource{kubeapi.NodeAbsent{API: in.API, Name: l.Name}},
+		Resources: []resource.Resource{kubenode.Absent{API: in.API, Name: l.Name}},
 	}
 	return append(steps, node), plan.After(node.StepID)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Names of the cluster-wide Calico steps, and of the step that removes Calico from a node.
@@ -95,15 +96,15 @@ func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
 
 // calicoRollouts returns the rollout of calico-node, which Pods depend on, and the rollouts of Calico's other
 // workloads.
-func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeapi.Rollout) {
-	of := func(kind, name string, rounds int) kubeapi.Rollout {
-		return kubeapi.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name, Rounds: rounds}
+func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []workload.Rollout) {
+	of := func(kind, name string, rounds int) workload.Rollout {
+		return workload.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name, Rounds: rounds}
 	}
 	if typha := c.Network.Calico.Typha; typha > 0 {
 		others = append(others, of("Deployment", "calico-typha", 2*typha))
 	}
 	if c.Network.UsesCalico() { // allow extra time: calico-node starts slowly, and BGP has to converge
-		nodes = append(nodes, of("DaemonSet", "calico-node", 3*kubeapi.RoundsOf(len(c.Nodes()))))
+		nodes = append(nodes, of("DaemonSet", "calico-node", 3*workload.RoundsOf(len(c.Nodes()))))
 	}
 	if c.Network.Plugin == v1alpha1.Calico {
 		others = append(others, of("Deployment", "calico-kube-controllers", 0))

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component returns the Pod network component, which uses the plugin selected in the cluster file.
@@ -47,12 +48,12 @@ func images(in component.Context, h v1alpha1.Host) (names []string) {
 	return names
 }
 
-func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	nodes, others := calicoRollouts(c, api)
 	return slices.Concat(pluginOf(c).workloads(c, api), nodes, others)
 }
 
-func (p plugin) workloads(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+func (p plugin) workloads(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if p.rollouts == nil {
 		return nil
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 //go:embed flannel.yaml
@@ -63,9 +65,9 @@ func flannelArguments(c *cluster.Cluster) []string {
 	return arguments
 }
 
-func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
-	return []kubeapi.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
-		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
+func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
+	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
+		Rounds: workload.RoundsOf(len(c.Nodes()))}}
 }
 
 // flannelConfig is the content of net-conf.json (pkg/subnet/config.go of flannel v0.28.4).
@@ -115,7 +117,7 @@ const flannelConflist = "10-flannel.conflist"
 
 // flannelSubnet returns a resource that makes flannel pick up the new Pod CIDR of a re-registered node.
 func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
-	return kubeapi.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
+	return kubenode.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
 }
 
 // flannelFiles returns flannel's CNI configuration and its runtime directory. The flannel CNI plugin reads

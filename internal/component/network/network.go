@@ -19,6 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Step is the name of the cluster-wide step. HostStep writes the CNI configuration on each node, and AddressStep brings
@@ -58,7 +60,7 @@ type plugin struct {
 	// ownAddresses is true if the plugin has its own IPAM and ignores the node's Pod CIDR.
 	ownAddresses bool
 	// rollouts returns the workloads among its objects. It may be nil.
-	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
+	rollouts func(*cluster.Cluster, kubeapi.API) []workload.Rollout
 	// overhead4 and overhead6 are the encapsulation overhead between nodes in bytes, over IPv4 and IPv6.
 	overhead4, overhead6 int
 	// hint is troubleshooting advice for when Pods on different nodes cannot reach each other.
@@ -178,7 +180,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.syncPodCIDR != nil {
 		s.Resources = append(s.Resources, p.syncPodCIDR(in, h))
 	}
-	s.Resources = append(s.Resources, kubeapi.PodAddresses{
+	s.Resources = append(s.Resources, kubenode.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
 		Policy: in.Cluster.Network.Policy,
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -30,7 +30,7 @@ const (
 // The Pod CIDR is read from the API. containerd's conf_template is not used, because it is rendered only once, even if
 // the template or the Pod CIDR changes, and other runtimes have no equivalent.
 func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
-	list := []resource.Resource{kubeapi.PodRangeFile{
+	list := []resource.Resource{kubenode.PodRangeFile{
 		Path: configurations + routedConflist, Node: h.Name, API: asKubelet(in, h),
 		Text: routedConfiguration(mtuOf(in, h)),
 	}}
@@ -95,7 +95,7 @@ func routedConfiguration(mtu int) string {
       "ipMasq": false,` + size + `
       "ipam": {
         "type": "host-local",
-        "ranges": ` + kubeapi.PodRangesHere + `
+        "ranges": ` + kubenode.PodRangesHere + `
       }
     },
     {

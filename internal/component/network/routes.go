@@ -10,7 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // Route is a route to the Pods of a node.
@@ -24,7 +24,7 @@ type Route struct {
 
 // Routes returns the routes to the nodes' Pod CIDRs, sorted by destination. without holds an explanation for each route
 // that is missing.
-func Routes(nodes []kubeapi.NodeFound) (routes []Route, without []string) {
+func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
 	for _, n := range nodes {
 		if len(n.PodRanges) == 0 {
 			without = append(without, n.Name+" has no Pod CIDR yet")

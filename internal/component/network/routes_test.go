@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 func TestRoutes(t *testing.T) {
-	routes, without := Routes([]kubeapi.NodeFound{
+	routes, without := Routes([]kubenode.NodeFound{
 		{Name: "w2", PodRanges: []string{"10.244.10.0/24", "fd00:1:0:a::/64"}, Addresses: []string{"10.0.0.22",
 			"fd00::22"}},
 		{Name: "w1", PodRanges: []string{"10.244.2.0/24", "fd00:1:0:2::/64"}, Addresses: []string{"10.0.0.21"}},

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // drain returns the step that drains a node before a change of minor version, container runtime or kubelet checkpoint.
@@ -16,7 +16,7 @@ import (
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
-		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: h.Name, Returns: true}},
+		Resources: []resource.Resource{kubenode.Drain{API: in.API, Node: h.Name, Returns: true}},
 		Needs:     append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name)),
 		Provides:  []plan.Goal{component.Drained(h.Name)},
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API
@@ -38,7 +38,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
 		}
-		node := kubeapi.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
+		node := kubenode.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
 		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
@@ -65,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		// Without a plugin, nodes become Ready only after the user installs one.
 		if in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
-			s.Ensures = []resource.Probe{kubeapi.NodeReady{API: in.API, Name: h.Name}}
+			s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
 		}
 		steps = append(steps, s)
 	}
@@ -92,10 +92,10 @@ func Labels(h v1alpha1.Host) map[string]string {
 }
 
 // taints returns the desired taints of a host's Node.
-func taints(h v1alpha1.Host) []kubeapi.NodeTaint {
-	var list []kubeapi.NodeTaint
+func taints(h v1alpha1.Host) []kubenode.Taint {
+	var list []kubenode.Taint
 	for _, t := range cluster.TaintsOf(h) {
-		list = append(list, kubeapi.NodeTaint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
+		list = append(list, kubenode.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
 	}
 	return list
 }

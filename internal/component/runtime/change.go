@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // formerRuntime returns the runtime that a host runs before the change.
@@ -61,7 +62,7 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 }
 
 func criticalPods(in component.Context, h v1alpha1.Host) resource.Probe {
-	return kubeapi.CriticalPodsRun{API: kubeapi.API{Servers: in.Cluster.APIServers(h.Name)}, Node: h.Name,
+	return kubenode.CriticalPodsRun{API: kubeapi.API{Servers: in.Cluster.APIServers(h.Name)}, Node: h.Name,
 		Runtime: in.Runtime(h).Name}
 }
 

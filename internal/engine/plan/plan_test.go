@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -209,10 +210,12 @@ func TestText(t *testing.T) {
 
 // Warnings describe the actual effect of a change, which is not always a restart.
 func TestLookTwice(t *testing.T) {
-	s := plan.Step{StepID: id("m1", "drain m3"), Resources: []resource.Resource{kubeapi.Drain{Node: "m3"}}}
-	observed := plan.Observation{Resources: map[string]resource.Observed{"drain m3": present("cordoned", "no",
-		"pod default/a", "emptyDir", "pod default/b", "no controller",
-		"budget default/web", "needs 2 healthy Pods and has 2")}}
+	s := plan.Step{StepID: id("m1", "drain m3"), Resources: []resource.Resource{kubenode.Drain{Node: "m3"}}}
+	drain := present().WithDetails(kubenode.DrainDetails{
+		Pods:    []kubenode.PodToEvict{{Name: "default/a", EmptyDir: true}, {Name: "default/b", Unmanaged: true}},
+		Budgets: map[string]string{"default/web": "needs 2 healthy Pods and has 2"},
+	})
+	observed := plan.Observation{Resources: map[string]resource.Observed{"drain m3": drain}}
 	p, err := plan.Make(plan.Input{Steps: []plan.Step{s}, Hosts: []string{"m1"}, Found: compared([]plan.Step{s},
 		map[string]plan.Observation{"m1": observed})})
 	if err != nil {
@@ -255,7 +258,7 @@ func TestWarningsInColor(t *testing.T) {
 			change("unit", "kubelet.service", plan.Update, resource.Change{What: "restart", Disturbs: true}),
 		}})
 	}
-	drain := kubeapi.Drain{Node: "w1"}
+	drain := kubenode.Drain{Node: "w1"}
 	steps = append(steps,
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "no longer wanted")}, Changes: []plan.ResourceChange{
 			change("unit-stopped", "haproxy.service", plan.Update, resource.Change{What: "state", Old: "active",
@@ -271,7 +274,7 @@ func TestWarningsInColor(t *testing.T) {
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "reset")},
 			Changes: []plan.ResourceChange{change("host", "w1", plan.Remove, resource.Change{Disturbs: true})}},
 		plan.StepChange{Step: plan.Step{StepID: id("c1", "node w1 leaves"),
-			Resources: []resource.Resource{kubeapi.NodeAbsent{Name: "w1"}}}, Changes: []plan.ResourceChange{
+			Resources: []resource.Resource{kubenode.Absent{Name: "w1"}}}, Changes: []plan.ResourceChange{
 			change("node-absent", "w1", plan.Update, resource.Change{What: "registered", Old: "yes", New: "no",
 				Disturbs: true}),
 		}},

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // A user certificate is issued with the host's credentials. That needs no lock and changes nothing on the host.
@@ -75,7 +76,7 @@ func TestLook(t *testing.T) {
 	h.write(t, "/etc/kubernetes/pki/x.crt", "rubbish")
 	before := h.State()
 	c, _ := h.connect(t)
-	nodes := kubeapi.NodesReport{API: kubeapi.API{Servers: []string{"127.0.0.1:1"}}}
+	nodes := kubenode.NodesReport{API: kubeapi.API{Servers: []string{"127.0.0.1:1"}}}
 	found, err := c.Look(t.Context(), []resource.Report{credential.CertificatesReport{}, nodes})
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +86,7 @@ func TestLook(t *testing.T) {
 		certificates[0].Path != "/etc/kubernetes/pki/x.crt" {
 		t.Errorf("certificates = %+v, %s", certificates, why)
 	}
-	if why := found.Get(nodes.ID(), &[]kubeapi.NodeFound{}); !strings.Contains(why, "kubeconfig") {
+	if why := found.Get(nodes.ID(), &[]kubenode.NodeFound{}); !strings.Contains(why, "kubeconfig") {
 		t.Errorf("the nodes report failed with %q, want an error about the kubeconfig", why)
 	}
 	for name, state := range h.State() {

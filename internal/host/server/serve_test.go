@@ -37,6 +37,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -911,7 +912,7 @@ func TestFinishWhatWaits(t *testing.T) {
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {nodeName: m4, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
 	c := h.session(t)
-	d := kubeapi.Drain{API: kubeapi.API{Servers: []string{a.Address}}, Node: "m4"}
+	d := kubenode.Drain{API: kubeapi.API{Servers: []string{a.Address}}, Node: "m4"}
 	waits := false
 	err := c.Apply(t.Context(), step(d), func(p protocol.Progress) {
 		if p.Phase == protocol.At && !waits {

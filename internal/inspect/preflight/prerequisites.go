@@ -10,11 +10,11 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // ToInstall returns a finding for each missing component, with the values that its installer needs.
-func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubeapi.Prerequisites) []plan.Finding {
+func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode.Prerequisites) []plan.Finding {
 	const install = "Install it now, then run \"kubewright status\". Use these values: "
 	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
 	if c.KubeProxy.Disabled { // without kube-proxy, the Service default/kubernetes does not work yet

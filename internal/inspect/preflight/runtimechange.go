@@ -6,14 +6,14 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // RuntimeUsersQuery returns the report on the Pods that depend on a container runtime that their nodes are about to
 // replace, and the host to request it from. The host is empty if there is nothing to ask.
-func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubeapi.RuntimeUsersReport, string) {
+func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubenode.RuntimeUsersReport, string) {
 	in := component.Context{Cluster: c, Hosts: hosts}
-	report, host := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, component.Executor(c, hosts)
+	report, host := kubenode.RuntimeUsersReport{Leaves: map[string]string{}}, component.Executor(c, hosts)
 	for _, h := range c.Nodes() {
 		if transition.ChangesRuntime(in, h) {
 			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime

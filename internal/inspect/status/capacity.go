@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -17,13 +18,13 @@ import (
 type CapacityStatus struct {
 	// Why is the reason why the capacity is unknown, or empty if it is known.
 	Why string `json:"why,omitempty"`
-	kubeapi.Capacity
+	kubenode.Capacity
 	// Hints lists the scaling suggestions, each with its remedy.
 	Hints []plan.Finding `json:"hints,omitempty"`
 }
 
-func capacityReport(c *cluster.Cluster, api kubeapi.API) kubeapi.CapacityReport {
-	r := kubeapi.CapacityReport{API: api}
+func capacityReport(c *cluster.Cluster, api kubeapi.API) kubenode.CapacityReport {
+	r := kubenode.CapacityReport{API: api}
 	for _, h := range c.With(v1alpha1.Worker) {
 		if r.Workers = append(r.Workers, h.Name); len(h.Roles) > 1 {
 			r.Staying = append(r.Staying, h.Name)
@@ -38,7 +39,7 @@ func (v *statusData) capacity() *CapacityStatus {
 		return nil
 	}
 	var s CapacityStatus
-	s.Why = v.api.Get(kubeapi.CapacityReport{}.ID(), &s.Capacity)
+	s.Why = v.api.Get(kubenode.CapacityReport{}.ID(), &s.Capacity)
 	s.Hints = append(pendingHints(v.cluster, s.Pending, s.Workers), idleHints(s.Idle)...)
 	return &s
 }

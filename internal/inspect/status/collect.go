@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // withRuntimesInUse returns the cluster with internal addresses filled in and each host's runtime set to the one that
@@ -117,10 +118,10 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 			var probes []resource.Probe
 			for _, r := range v.all.Rollouts(v.cluster, api) {
 				// a workload that waits for the user to install something is not healthy
-				r.After = kubeapi.Prerequisites{}
+				r.After = kubenode.Prerequisites{}
 				probes = append(probes, r)
 			}
-			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
+			v.api, err = client.Look(limited, []resource.Report{kubenode.NodesReport{API: api},
 				kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)})
 			if err == nil {
 				var unhealthy error

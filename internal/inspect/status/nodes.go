@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -38,7 +38,7 @@ func (v *statusData) addNodeFindings(f *findingList, s Status) {
 		}
 	}
 	if v.apiHost != "" {
-		if why := v.api.Get(kubeapi.NodesReport{}.ID(), &[]kubeapi.NodeFound{}); why != "" {
+		if why := v.api.Get(kubenode.NodesReport{}.ID(), &[]kubenode.NodeFound{}); why != "" {
 			f.fail("", "cannot list nodes: "+why,
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
@@ -63,17 +63,17 @@ type NodeStatus struct {
 
 // nodes returns the status of the nodes in the cluster file, and of any other nodes in the API.
 func (v *statusData) nodes() []NodeStatus {
-	var known []kubeapi.NodeFound
+	var known []kubenode.NodeFound
 	why := v.noAPI
 	if v.apiHost != "" {
-		why = v.api.Get(kubeapi.NodesReport{}.ID(), &known)
+		why = v.api.Get(kubenode.NodesReport{}.ID(), &known)
 	}
 	list := []NodeStatus{}
 	of := map[string]bool{}
 	for _, h := range v.cluster.Nodes() {
 		of[h.Name] = true
 		s := NodeStatus{Name: h.Name, State: Unknown, Why: why, Address: h.Address, Roles: roleNames(h)}
-		if i := slices.IndexFunc(known, func(n kubeapi.NodeFound) bool { return n.Name == h.Name }); i >= 0 {
+		if i := slices.IndexFunc(known, func(n kubenode.NodeFound) bool { return n.Name == h.Name }); i >= 0 {
 			s.read(known[i])
 		} else if why == "" {
 			s.State, s.Why = Unhealthy, "the kubelet has not registered the node"
@@ -101,7 +101,7 @@ func (v *statusData) nodes() []NodeStatus {
 }
 
 // read fills in s from a Node object.
-func (s *NodeStatus) read(n kubeapi.NodeFound) {
+func (s *NodeStatus) read(n kubenode.NodeFound) {
 	s.State, s.Why = Healthy, ""
 	if !n.Ready {
 		s.State, s.Why = Unhealthy, "NotReady, "+n.Why

@@ -6,13 +6,14 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/inspect/preflight"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // addPrerequisiteFindings reports the components, such as a network plugin, that the user still has to install. It
 // returns the status without the node and add-on failures that their absence causes, which would bury that finding.
 func (v *statusData) addPrerequisiteFindings(f *findingList, s Status) Status {
-	var nodes []kubeapi.NodeFound
-	_ = v.api.Get(kubeapi.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
+	var nodes []kubenode.NodeFound
+	_ = v.api.Get(kubenode.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
 	missing := component.Prerequisites(v.cluster).Missing(nodes)
 	if !missing.Any() {
 		return s
@@ -23,7 +24,7 @@ func (v *statusData) addPrerequisiteFindings(f *findingList, s Status) Status {
 	}
 	s.Nodes, s.Addons = slices.Clone(s.Nodes), slices.Clone(s.Addons)
 	for i, n := range s.Nodes {
-		if missing.Plugin && (kubeapi.NodeFound{Why: n.Why}).LacksPlugin() ||
+		if missing.Plugin && (kubenode.NodeFound{Why: n.Why}).LacksPlugin() ||
 			missing.CloudController && n.Why == uninitialized {
 			s.Nodes[i].State = Unknown
 		}

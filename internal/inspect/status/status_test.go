@@ -27,7 +27,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // The golden files of TestStatus also pin the JSON fields, which other programs read.
@@ -40,12 +42,12 @@ func TestStatus(t *testing.T) {
 		{"well", func(*world) {}, true},
 		{"pending", func(w *world) {
 			some := func(n int, names ...string) capacity.Pods { return capacity.Pods{Count: n, Names: names} }
-			w.space = kubeapi.Capacity{Workers: 2, Examined: 2, Pending: capacity.Pending{Like: "w1",
+			w.space = kubenode.Capacity{Workers: 2, Examined: 2, Pending: capacity.Pending{Like: "w1",
 				OneWorker: some(2, "shop/web-0", "shop/web-1"), MoreWorkers: some(30, "shop/web-2"),
 				LargerWorker: some(1, "shop/db-0"), NoWorker: some(1, "logs/agent-x")}}
 		}, true},
 		{"idle", func(w *world) {
-			w.space = kubeapi.Capacity{Workers: 300, Examined: 50,
+			w.space = kubenode.Capacity{Workers: 300, Examined: 50,
 				Idle: []capacity.Idle{{Name: "w2"}, {Name: "w1", Pods: 3, Percent: 7}}}
 		}, true},
 		{"no-cluster", func(w *world) {
@@ -89,7 +91,7 @@ func TestStatus(t *testing.T) {
 				facts.EncryptedResources: "secrets"}
 			w.hosts["cp1"] = f
 			w.nodes[4].Cordoned = true
-			w.nodes = append(w.nodes, kubeapi.NodeFound{Name: "w9", Ready: true, Kubelet: "v1.36.4"})
+			w.nodes = append(w.nodes, kubenode.NodeFound{Name: "w9", Ready: true, Kubelet: "v1.36.4"})
 			w.certs["cp1"][2].Until = statusNow.AddDate(0, 0, 12)
 			w.requests = []kubeapi.RequestFound{
 				{Name: "csr-1", Signer: "kubernetes.io/kubelet-serving", User: "system:node:w2",
@@ -203,7 +205,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 	var ensured, looked []string
 	for _, s := range steps {
 		for _, p := range s.Ensures {
-			if p.ID().Kind == (kubeapi.Rollout{}).ID().Kind {
+			if p.ID().Kind == (workload.Rollout{}).ID().Kind {
 				ensured = append(ensured, p.ID().String())
 			}
 		}
@@ -251,7 +253,7 @@ func TestStatusAsksTheScheduler(t *testing.T) {
 func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 	w := newWorld(t)
 	w.cluster.ControlPlane.Standalone = true
-	w.nodes = slices.DeleteFunc(w.nodes, func(n kubeapi.NodeFound) bool { return strings.HasPrefix(n.Name, "cp") })
+	w.nodes = slices.DeleteFunc(w.nodes, func(n kubenode.NodeFound) bool { return strings.HasPrefix(n.Name, "cp") })
 	s := w.look()
 	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
 		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 var statusNow = inspecttest.Now()
@@ -26,9 +27,9 @@ var statusNow = inspecttest.Now()
 // world holds the status data of a healthy cluster, which tests then modify.
 type world struct {
 	statusData
-	nodes    []kubeapi.NodeFound
+	nodes    []kubenode.NodeFound
 	requests []kubeapi.RequestFound
-	space    kubeapi.Capacity
+	space    kubenode.Capacity
 	pods     map[string][]container.StaticPodFound
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
@@ -56,7 +57,7 @@ func newWorld(t *testing.T) *world {
 	for i, h := range w.cluster.Hosts {
 		plane := i < 3
 		w.unhealthy[h.Name] = map[string]string{}
-		w.nodes = append(w.nodes, kubeapi.NodeFound{Name: h.Name, Ready: true, Kubelet: "v1.37.1",
+		w.nodes = append(w.nodes, kubenode.NodeFound{Name: h.Name, Ready: true, Kubelet: "v1.37.1",
 			Runtime: "containerd://2.4.2"})
 		w.certs[h.Name] = []credential.CertificateFound{
 			{Path: "/etc/kubernetes/pki/ca.crt", Name: "kubernetes", CA: true, From: statusNow.AddDate(-1, 0, 0),
@@ -115,9 +116,9 @@ func (w *world) look() Status {
 		w.found[h.Name] = f
 	}
 	if w.apiHost != "" {
-		w.api.Add(kubeapi.NodesReport{}.ID(), w.nodes, nil)
+		w.api.Add(kubenode.NodesReport{}.ID(), w.nodes, nil)
 		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
-		w.api.Add(kubeapi.CapacityReport{}.ID(), w.space, nil)
+		w.api.Add(kubenode.CapacityReport{}.ID(), w.space, nil)
 	}
 	return w.status()
 }

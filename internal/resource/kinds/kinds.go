@@ -17,10 +17,13 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // kinds maps the kind in an ID to the type of a resource, probe or report.
@@ -67,10 +70,11 @@ var resourceKinds = kindsOf[resource.Resource](
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
-	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{}, kubeapi.RolloutNotStalled{},
-	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
-	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
-	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
+	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{},
+	workload.RolloutUnseen{}, workload.RolloutNotStalled{},
+	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
+	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{},
+	keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{}, keyrotation.PodTokens{},
 	etcdmember.Retired{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
 	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{}, etcdmember.StaleData{},
@@ -78,8 +82,8 @@ var resourceKinds = kindsOf[resource.Resource](
 
 var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
-	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
-	kubeapi.CriticalPodsRun{}, kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
+	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
+	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
 	etcdmember.Healthy{},
 )
 
@@ -88,9 +92,10 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{},
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
-	kubeapi.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
-	kubeapi.DrainsReport{}, kubeapi.PodTokensReport{}, kubeapi.HoldersReport{}, kubeapi.CredentialsReport{},
-	kubeapi.RuntimeUsersReport{}, kubeapi.CapacityReport{},
+	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
+	kubenode.DrainsReport{},
+	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
+	kubenode.RuntimeUsersReport{}, kubenode.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 

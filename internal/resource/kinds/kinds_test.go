@@ -18,8 +18,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Records on hosts and saved plans refer to the kinds of the first release.
@@ -56,7 +58,7 @@ func TestReportsTravel(t *testing.T) {
 	api := kubeapi.API{Servers: []string{"10.0.0.11:6443"}}
 	for _, r := range []resource.Report{
 		credential.CertificatesReport{}, files.ClusterFileReport{}, etcdmember.Report{URL: "https://127.0.0.1:2379"},
-		container.StaticPodsReport{}, kubeapi.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
+		container.StaticPodsReport{}, kubenode.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
 		container.LogsReport{Units: []string{"kubelet.service"}, Lines: 7},
 		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Lines: 7, Previous: true,
 			After: "c 1"}, kernel.SyncReport{Dir: "/var/lib/etcd", Limit: time.Second},
@@ -91,11 +93,11 @@ func TestAPITravels(t *testing.T) {
 	}
 	for _, r := range []resource.Resource{
 		configMap, kubeapi.Objects{API: api, Component: "dns", Keep: []string{"x"}}, kubeapi.BootstrapToken{API: api},
-		kubeapi.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
-			Taints: []kubeapi.NodeTaint{{Key: "a", Effect: "NoSchedule"}}},
-		kubeapi.Drain{API: api, Node: "m1", Timeout: time.Minute},
-		kubeapi.Cordon{API: api, Node: "m1", Cordoned: true},
-		kubeapi.NodeAbsent{API: api, Name: "m1"},
+		kubenode.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
+			Taints: []kubenode.Taint{{Key: "a", Effect: "NoSchedule"}}},
+		kubenode.Drain{API: api, Node: "m1", Timeout: time.Minute},
+		kubenode.Cordon{API: api, Node: "m1", Cordoned: true},
+		kubenode.Absent{API: api, Name: "m1"},
 	} {
 		e, err := resource.Encode(r)
 		if err != nil {
@@ -106,7 +108,7 @@ func TestAPITravels(t *testing.T) {
 		}
 	}
 	for _, p := range []resource.Probe{
-		kubeapi.NodeReady{API: api, Name: "m1"}, kubeapi.Rollout{API: api, Kind: "Deployment", Namespace: "a",
+		kubenode.Ready{API: api, Name: "m1"}, workload.Rollout{API: api, Kind: "Deployment", Namespace: "a",
 			Name: "b"},
 		systemd.HTTPAnswers{Name: "etcd", URL: "https://x", CA: "/ca"}, container.StaticPodRuns{Name: "etcd",
 			Digest: "d"}, container.RuntimeAnswers{Name: "r", Socket: "unix:///s"},
@@ -181,7 +183,7 @@ func TestRemembered(t *testing.T) {
 	}{
 		{kernel.Sysctl{}, true}, {files.File{}, true}, {systemd.UnitStopped{}, false}, {files.SetAside{}, false},
 		{container.StaticPodsGone{}, false},
-		{container.StaticPodStarted{}, false}, {kubeapi.Cordon{}, false}, {kubeapi.Object{}, false},
+		{container.StaticPodStarted{}, false}, {kubenode.Cordon{}, false}, {kubeapi.Object{}, false},
 	} {
 		if resource.Remembered(c.of) != c.want {
 			t.Errorf("%T is remembered: %t", c.of, !c.want)

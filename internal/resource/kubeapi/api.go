@@ -1,5 +1,5 @@
-// Package kubeapi contains the resources, probes and reports that use the Kubernetes API: objects, nodes, drains,
-// tokens and rollouts, and a host's management of its own Node.
+// Package kubeapi connects resources to the Kubernetes API. It also contains the resources for arbitrary objects,
+// bootstrap tokens and user certificates, and reports about the cluster as a whole.
 package kubeapi
 
 import (
@@ -26,22 +26,22 @@ type API struct {
 // OfCluster marks the resources that embed API as belonging to the cluster.
 func (API) OfCluster() {}
 
-// open connects to a ready API server. Use notCreatedYet to check its error.
-func (a API) open(ctx context.Context, env *resource.Env) (*kube.Client, error) {
+// Open connects to a ready API server. Use NotCreatedYet to check its error.
+func (a API) Open(ctx context.Context, env *resource.Env) (*kube.Client, error) {
 	b, err := resource.ReadFile(env, cmp.Or(a.Kubeconfig, "/etc/kubernetes/admin.conf"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the kubeconfig for the Kubernetes API: %w", err)
 	}
 	c, err := env.Kube.Open(ctx, b, a.Servers)
 	if err != nil {
-		return nil, markTransient(err)
+		return nil, MarkTransient(err)
 	}
 	return c, nil
 }
 
-// notCreatedYet reports whether err means that the cluster has not been created yet and therefore has no objects. It is
+// NotCreatedYet reports whether err means that the cluster has not been created yet and therefore has no objects. It is
 // always false once the API has been ready.
-func (a API) notCreatedYet(err error) bool {
+func (a API) NotCreatedYet(err error) bool {
 	if !a.New || err == nil {
 		return false
 	}
@@ -49,22 +49,22 @@ func (a API) notCreatedYet(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || unreachable && !u.Before
 }
 
-// markTransient wraps err in a TransientError if it may resolve by itself.
-func markTransient(err error) error {
+// MarkTransient wraps err in a TransientError if it may resolve by itself.
+func MarkTransient(err error) error {
 	if err != nil && kube.IsTransient(err) {
 		return resource.TransientError{Err: err}
 	}
 	return err
 }
 
-// retryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
+// RetryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
 // an API server or credentials may still become available.
-func retryProbe(ctx context.Context, err error) (string, error) {
+func RetryProbe(ctx context.Context, err error) (string, error) {
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
 	return err.Error(), nil
 }
 
-// maxNames is the number of objects that a message names before it counts the rest.
-const maxNames = 5
+// MaxNames is the number of objects that a message names before it counts the rest.
+const MaxNames = 5

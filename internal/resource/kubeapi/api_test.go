@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 func object(t *testing.T, api kubeapi.API, text string) kubeapi.Object {
@@ -35,9 +36,9 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 	resources := func(api kubeapi.API) []resource.Resource {
 		return []resource.Resource{
 			object(t, api, aConfigMap), kubeapi.Objects{API: api, Component: "dns"}, kubeapi.BootstrapToken{API: api},
-			kubeapi.Node{API: api, Name: "m1"},
-			kubeapi.Drain{API: api, Node: "m1"}, kubeapi.Cordon{API: api, Node: "m1", Cordoned: true},
-			kubeapi.NodeAbsent{API: api, Name: "m1"},
+			kubenode.Node{API: api, Name: "m1"},
+			kubenode.Drain{API: api, Node: "m1"}, kubenode.Cordon{API: api, Node: "m1", Cordoned: true},
+			kubenode.Absent{API: api, Name: "m1"},
 		}
 	}
 	t.Run("no credentials", func(t *testing.T) {
@@ -73,7 +74,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			if o, err := r.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
 				t.Errorf("%s of a new cluster: %v, %v", r.ID(), o, err)
 			}
-			if _, node := r.(kubeapi.Node); node {
+			if _, node := r.(kubenode.Node); node {
 				continue // Node waits for the API
 			}
 			if _, ok := errors.AsType[resource.TransientError](r.Apply(t.Context(), env, resource.Observed{})); !ok {

@@ -81,8 +81,8 @@ func tokenRef(id string) kube.Ref {
 // Observe checks that the token exists and is valid for long enough. Each run generates its own token, so the token
 // counts as absent if no client can provide it.
 func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	c, err := b.API.open(ctx, env)
-	if b.API.notCreatedYet(err) || err == nil && env.Secret == nil {
+	c, err := b.API.Open(ctx, env)
+	if b.API.NotCreatedYet(err) || err == nil && env.Secret == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
-		return resource.Observed{}, markTransient(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
+		return resource.Observed{}, MarkTransient(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
 	}
 	until, err := time.Parse(time.RFC3339, string(live.Data["expiration"]))
 	if err != nil || string(live.Data["token-secret"]) != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
@@ -116,7 +116,7 @@ func (b BootstrapToken) Diff(o resource.Observed) []resource.Change {
 
 // Apply stores the token in the API.
 func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, err := b.API.open(ctx, env)
+	c, err := b.API.Open(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -161,5 +161,5 @@ func tokenFailed(err error) error {
 		return errors.New(
 			"the API server rejected the bootstrap token for kubelets; its response is not shown because it may contain the secret")
 	}
-	return markTransient(fmt.Errorf("creating the bootstrap token for kubelets: %w", err))
+	return MarkTransient(fmt.Errorf("creating the bootstrap token for kubelets: %w", err))
 }

@@ -42,7 +42,7 @@ func (EndingAPIsReport) ID() resource.ID { return resource.ID{Kind: "ending-apis
 
 // Look reads the metrics. It reads the audit log only if a deprecated API is in use.
 func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	c, err := r.API.open(ctx, env)
+	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ type MadeToken struct {
 
 // Make generates a token and stores it in the API. The token is not stored anywhere else.
 func (j JoinToken) Make(ctx context.Context, env *resource.Env) (MadeToken, error) {
-	c, err := j.API.open(ctx, env)
+	c, err := j.API.Open(ctx, env)
 	if err != nil {
 		return MadeToken{}, err
 	}

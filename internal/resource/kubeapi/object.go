@@ -73,8 +73,8 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	c, err := k.API.open(ctx, env)
-	if k.API.notCreatedYet(err) {
+	c, err := k.API.Open(ctx, env)
+	if k.API.NotCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
@@ -147,7 +147,7 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	if err != nil {
 		return err
 	}
-	c, err := k.API.open(ctx, env)
+	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -171,5 +171,5 @@ func (k Object) failed(doing string, err error) error {
 		return fmt.Errorf("%s %s: the API server rejected it; the response is not shown because it may contain the secret",
 			doing, k.ID().Name)
 	}
-	return markTransient(fmt.Errorf("%s %s: %w", doing, k.ID().Name, err))
+	return MarkTransient(fmt.Errorf("%s %s: %w", doing, k.ID().Name, err))
 }

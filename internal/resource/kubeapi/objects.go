@@ -43,7 +43,7 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if k.API.New {
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	c, err := k.API.open(ctx, env)
+	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -71,7 +71,7 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 			objects, err := c.List(ctx, kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}, ComponentLabel+"="+
 				k.Component+","+ManagedByLabel+"="+ManagedBy)
 			if err != nil {
-				return markTransient(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
+				return MarkTransient(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
 			}
 			for _, o := range objects {
 				r := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Namespace: o.GetNamespace(),
@@ -102,7 +102,7 @@ func (k Objects) Diff(o resource.Observed) []resource.Change {
 
 // Apply deletes the orphaned objects. Their dependents are garbage-collected afterwards.
 func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, err := k.API.open(ctx, env)
+	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	slices.Reverse(orphaned)
 	for _, r := range orphaned {
 		if err := c.Delete(ctx, r); err != nil {
-			return markTransient(fmt.Errorf("deleting %s: %w", r, err))
+			return MarkTransient(fmt.Errorf("deleting %s: %w", r, err))
 		}
 	}
 	return nil

@@ -47,13 +47,13 @@ func (r PodTargetsReport) ID() resource.ID { return resource.ID{Kind: "pod-targe
 
 // Look selects the few target Pods by label, because a cluster may have a hundred thousand others.
 func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	c, err := r.API.open(ctx, env)
+	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 	policies, err := c.ListCached(ctx, kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}, "")
 	if err != nil {
-		return nil, markTransient(err)
+		return nil, MarkTransient(err)
 	}
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
@@ -70,7 +70,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	for _, l := range labels {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, l, kube.Current)
 		if err != nil {
-			return nil, markTransient(err)
+			return nil, MarkTransient(err)
 		}
 		for _, p := range pods {
 			if t := podTarget(p); len(t.At) > 0 {

@@ -39,13 +39,13 @@ func (r RequestsReport) ID() resource.ID {
 
 // Look returns the pending requests, sorted by name.
 func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	c, err := r.API.open(ctx, env)
+	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 	list, err := c.List(ctx, kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}, "")
 	if err != nil {
-		return nil, markTransient(err)
+		return nil, MarkTransient(err)
 	}
 	found := []RequestFound{}
 	for _, u := range list {

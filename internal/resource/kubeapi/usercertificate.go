@@ -46,7 +46,7 @@ const (
 // Issue requests and approves the certificate, and returns it as PEM. The CertificateSigningRequest stays visible to
 // users for an hour. If no certificate is issued, Issue deletes it.
 func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certificate []byte, err error) {
-	c, err := u.API.open(ctx, env)
+	c, err := u.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 		},
 	}}
 	if _, err := c.Apply(ctx, request, false); err != nil {
-		return nil, markTransient(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
+		return nil, MarkTransient(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
 	}
 	defer func() {
 		if err == nil {
@@ -80,7 +80,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	approval := []byte(
 		`{"status":{"conditions":[{"type":"Approved","status":"True","reason":"Kubewright","message":"asked for by \"kubewright kubeconfig\""}]}}`)
 	if _, err := c.Patch(ctx, ref, types.MergePatchType, approval, "approval"); err != nil {
-		return nil, markTransient(fmt.Errorf("approving %s: %w", ref, err))
+		return nil, MarkTransient(fmt.Errorf("approving %s: %w", ref, err))
 	}
 	return u.waitSigned(ctx, env, c, ref)
 }
@@ -92,7 +92,7 @@ func (u UserCertificate) waitSigned(
 	why, err := resource.Poll(ctx, env, signPollInterval, signTime, func(ctx context.Context) (why string, err error) {
 		live, err := c.Get(ctx, ref)
 		if err != nil {
-			return "", markTransient(fmt.Errorf("reading %s: %w", ref, err))
+			return "", MarkTransient(fmt.Errorf("reading %s: %w", ref, err))
 		}
 		certificate, why = signedCertificate(live)
 		switch {

@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -33,7 +33,7 @@ func Drain(out io.Writer, node string, p *plan.Plan) error {
 }
 
 // Nodes prints a table of nodes.
-func Nodes(out io.Writer, nodes []kubeapi.NodeFound) error {
+func Nodes(out io.Writer, nodes []kubenode.NodeFound) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "NAME\tROLES\tREADY\tCORDONED\tVERSION\tADDRESS")
 	for _, n := range nodes {

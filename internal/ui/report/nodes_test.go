@@ -6,12 +6,12 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 func TestNodesTable(t *testing.T) {
 	var out bytes.Buffer
-	if err := Nodes(&out, []kubeapi.NodeFound{
+	if err := Nodes(&out, []kubenode.NodeFound{
 		{Name: "cp1", Ready: true, Kubelet: "v1.37.1", Addresses: []string{"10.0.0.11", "fd00::11"},
 			Roles: []string{"control-plane"}}, {Name: "worker07", Cordoned: true},
 	}); err != nil {

@@ -4,6 +4,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component returns the CoreDNS component.
@@ -16,10 +17,10 @@ func Component() component.Component {
 	}
 }
 
-func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if c.Addons.CoreDNS.Disabled {
 		return nil
 	}
-	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "coredns",
+	return []workload.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "coredns",
 		After: component.Prerequisites(c)}}
 }

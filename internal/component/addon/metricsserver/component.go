@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Component returns the metrics-server component.
@@ -35,10 +36,10 @@ func mayRun(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) || c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0
 }
 
-func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if c.Addons.MetricsServer.Disabled {
 		return nil
 	}
-	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "metrics-server",
+	return []workload.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "metrics-server",
 		After: component.Prerequisites(c)}}
 }

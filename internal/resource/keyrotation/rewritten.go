@@ -1,0 +1,206 @@
+package keyrotation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+const (
+	// rewritePause is the minimum time between rewrites. Each rewrite is a write to etcd and an event for watchers.
+	rewritePause = 10 * time.Millisecond
+	// maxRefusals is the number of rejections after which the remaining objects of a resource type are skipped, because
+	// a webhook may be slow to fail.
+	maxRefusals = 20
+)
+
+// Rewritten re-encrypts everything in etcd with the current encryption settings, so that no other key is needed to read
+// it. All API servers must already write with those settings, and must still be able to read the stored data.
+type Rewritten struct {
+	kubeapi.API `json:"api"`
+	// Etcd lists etcd's client URLs. The first one that responds is used.
+	Etcd []string `json:"etcd"`
+	// EtcdCA is the path of the CA file. EtcdClient is the path of a client certificate and key without ".crt" and
+	// ".key".
+	EtcdCA     string `json:"etcdCA"`
+	EtcdClient string `json:"etcdClient"`
+	// EventsEtcd lists the client URLs of a separate etcd for events, if there is one. It uses the same credentials.
+	EventsEtcd []string `json:"eventsEtcd,omitempty"`
+	// Prefix is the prefix of the cluster's etcd keys: "/registry".
+	Prefix string `json:"prefix"`
+	// Marker is the prefix of encrypted values: "k8s:enc:secretbox:v1:key-2-ab12:". It is empty if encryption is off.
+	Marker string `json:"marker,omitempty"`
+	// Resources lists the encrypted resources, as in an EncryptionConfiguration: "secrets", "*.apps", "*.", "*.*".
+	Resources []string `json:"resources,omitempty"`
+}
+
+// ID is the same on every host.
+func (r Rewritten) ID() resource.ID { return resource.ID{Kind: "rewritten", Name: "stored objects"} }
+
+// Observe reads etcd up to the first stale value. The state is Present only if it read everything and found none.
+func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	s, err := r.storage(ctx, env)
+	if r.NotCreatedYet(err) {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	stale, err := s.stale(ctx, 1)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if len(stale) > 0 {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	return resource.Observed{State: resource.Present}, nil
+}
+
+// Diff does not list individual objects, because they change constantly.
+func (r Rewritten) Diff(o resource.Observed) []resource.Change {
+	if o.State == resource.Present {
+		return nil
+	}
+	return []resource.Change{{What: "rewritten", Old: "no", New: "yes",
+		Why: "so that all objects are stored with the current encryption settings"}}
+}
+
+// Apply rewrites the stale objects and then reads etcd again, which is the only way to verify the result.
+func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	s, err := r.storage(ctx, env)
+	if err != nil {
+		return err
+	}
+	stale, err := s.stale(ctx, math.MaxInt)
+	if err != nil {
+		return err
+	}
+	failed, err := rewriteAll(ctx, env, s.api, stale)
+	if err != nil {
+		return err
+	}
+	if stale, err = s.stale(ctx, math.MaxInt); err != nil {
+		return err
+	}
+	return notRewritten(stale, failed)
+}
+
+// rewriteAll rewrites the objects. It returns the errors of those that failed, by etcd key.
+func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []storedObject) (map[string]error, error) {
+	failed, refusals := map[string]error{}, map[schema.GroupVersionResource]int{}
+	versions := map[schema.GroupVersionResource]string{}
+	pace := time.NewTicker(rewritePause)
+	defer pace.Stop()
+	for i, o := range all {
+		if i%500 == 0 {
+			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
+		}
+		if o.internal || refusals[o.of] >= maxRefusals {
+			continue
+		}
+		<-pace.C
+		if err := interruption(ctx, env); err != nil {
+			return nil, err
+		}
+		version, known := versions[o.of]
+		if !known {
+			var err error
+			if version, err = servedVersion(ctx, c, o.of); err != nil {
+				return nil, kubeapi.MarkTransient(err)
+			}
+			versions[o.of] = version
+		}
+		if version == "" {
+			refusals[o.of]++
+			failed[o.key] = fmt.Errorf("the API serves no version of this resource; enable one (in its "+
+				"CustomResourceDefinition or with --runtime-config), or delete the key %s from etcd", o.key)
+			continue
+		}
+		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
+		if _, lost := errors.AsType[*kube.UnreachableError](err); lost {
+			return nil, kubeapi.MarkTransient(fmt.Errorf("rewriting %s: %w", o, err))
+		}
+		if err != nil && !kube.IsNotFound(err) && !kube.IsConflict(err) {
+			refusals[o.of]++
+			if o.of.Resource == "secrets" {
+				err = secretRefusal{err}
+			}
+			failed[o.key] = fmt.Errorf("%w; make the webhook or policy allow no-op updates, or correct or delete the object", err)
+		}
+	}
+	return failed, nil
+}
+
+// interruption returns an error if the run was interrupted or canceled.
+func interruption(ctx context.Context, env *resource.Env) error {
+	select {
+	case <-env.Interrupted:
+		return context.Canceled
+	default:
+		return ctx.Err()
+	}
+}
+
+// servedVersion returns a served version of a resource, or "" if there is none. For custom resources it prefers the
+// storage version, which needs no conversion.
+func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionResource) (string, error) {
+	if of.Version != "" || of.Group == unknownGroup {
+		return of.Version, nil
+	}
+	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
+		Name: of.GroupResource().String()})
+	if kube.IsNotFound(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	version := ""
+	for _, v := range mapsAt(crd.Object, "spec", "versions") {
+		if v["served"] == true && (version == "" || v["storage"] == true) {
+			version, _ = v["name"].(string)
+		}
+	}
+	return version, nil
+}
+
+// notRewritten returns an error for the objects that are still stale, with one reason per resource type, or nil if
+// there are none.
+func notRewritten(stale []storedObject, failed map[string]error) error {
+	if len(stale) == 0 {
+		return nil
+	}
+	var names, reasons []string
+	explained, mayPass := map[schema.GroupVersionResource]bool{}, true
+	for _, o := range stale {
+		if err := failed[o.key]; err != nil {
+			names, mayPass = append(names, o.String()), mayPass && kube.IsTransient(err)
+			if !explained[o.of] {
+				explained[o.of], reasons = true, append(reasons, fmt.Sprintf("%s: %v", o, err))
+			}
+		}
+	}
+	if len(names) == 0 {
+		for _, o := range stale {
+			names = append(names, o.String())
+		}
+		reasons = []string{"The API server accepted all updates, but etcd does not store these objects with the " +
+			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
+			"left in an etcd that no longer serves them expire by themselves"}
+	}
+	err := fmt.Errorf("not rewritten: %s. %s", words.Join(names, kubeapi.MaxNames), strings.Join(reasons, ". "))
+	if mayPass {
+		return resource.TransientError{Err: err}
+	}
+	return err
+}

@@ -1,0 +1,62 @@
+package keyrotation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// rootCAName is the name of the ConfigMap from which Pods get the cluster's CAs.
+const rootCAName = "kube-root-ca.crt"
+
+// RootCAPublished checks that the controller manager has published the given CAs in all namespaces.
+type RootCAPublished struct {
+	API kubeapi.API `json:"api"`
+	// Certificates holds the CAs as PEM.
+	Certificates string `json:"certificates"`
+}
+
+// ID is named after the ConfigMap.
+func (p RootCAPublished) ID() resource.ID {
+	return resource.ID{Kind: "root-ca-published", Name: rootCAName}
+}
+
+// Takes allows for 10,000 namespaces at the controller manager's 20 requests a second.
+func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
+
+// Check ignores terminating namespaces, in which nothing is published.
+func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, error) {
+	c, err := p.API.Open(ctx, env)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
+	var lacking []string
+	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
+		if u.GetDeletionTimestamp() == nil {
+			lacking = append(lacking, u.GetName())
+		}
+	}); err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	published := map[string]bool{}
+	if err := c.EachConfigMap(ctx, "metadata.name="+rootCAName, func(m *corev1.ConfigMap) {
+		published[m.Namespace] = bundleHasAll(m.Data["ca.crt"], p.Certificates)
+	}); err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
+		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, kubeapi.MaxNames)), nil
+}

@@ -1,0 +1,95 @@
+package keyrotation
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// encryptedPrefix is the prefix of every value that an API server encrypted.
+const encryptedPrefix = "k8s:enc:"
+
+// unknownGroup is the placeholder group of a built-in resource that is not served. The keys of built-in resources do
+// not contain the group.
+const unknownGroup = "?"
+
+// storedObject is the API object that an etcd key stores.
+type storedObject struct {
+	key string
+	// of is the resource type, which determines the encryption. Only served built-in resources have a version.
+	of              schema.GroupVersionResource
+	namespace, name string
+	// internal is set for keys that no API serves and that API servers rewrite by themselves.
+	internal bool
+}
+
+func (o storedObject) String() string {
+	if o.internal || o.of.Group == unknownGroup {
+		return o.key
+	}
+	return o.of.GroupResource().String() + " " + path.Join(o.namespace, o.name)
+}
+
+// storedAt parses a key below a prefix ("/registry/"). The irregular names come from SpecialDefaultResourcePrefixes in
+// Kubernetes' pkg/kubeapiserver.
+func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource) storedObject {
+	o := storedObject{key: key}
+	first, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
+	second, afterSecond, _ := strings.Cut(rest, "/")
+	group := unknownGroup
+	switch {
+	case first == "masterleases" || first == "peerserverleases" || first == "ranges":
+		o.internal = true
+		return o
+	case first == "minions":
+		first = "nodes"
+	case first == "controllers":
+		first = "replicationcontrollers"
+	case first == "ingress":
+		first = "ingresses"
+	case first == "services" && second == "specs":
+		rest = afterSecond
+	case first == "services" && second == "endpoints":
+		first, rest = second, afterSecond
+	case strings.Contains(first, "."): // custom resources, their definitions, APIServices
+		group, first, rest = first, second, afterSecond
+	}
+	o.of = schema.GroupVersionResource{Group: group, Resource: first}
+	if served, ok := builtIn[first]; ok && (group == unknownGroup || group == served.Group) {
+		o.of = served
+	}
+	o.name = rest
+	if namespace, name, ok := strings.Cut(rest, "/"); ok {
+		o.namespace, o.name = namespace, name
+	}
+	return o
+}
+
+// stale reports whether a value is stored differently than it would be now: with the marker if it belongs to one of the
+// resources, and unencrypted otherwise.
+func (o storedObject) stale(value []byte, marker string, resources []string) bool {
+	encrypted := bytes.HasPrefix(value, []byte(encryptedPrefix))
+	current := marker != "" && bytes.HasPrefix(value, []byte(marker))
+	switch {
+	case o.internal:
+		// Internal keys stay unencrypted even with "*.*", because only served resources are encrypted
+		// (CreateRESTOptionsGetter in k8s.io/apiserver/pkg/server/options). If that changes, they still must not depend
+		// on another key.
+		return encrypted && !current
+	case marker != "" && slices.ContainsFunc(resources, o.matches):
+		return !current
+	}
+	return encrypted
+}
+
+// matches reports whether the object matches a resource pattern of an EncryptionConfiguration.
+func (o storedObject) matches(pattern string) bool {
+	name, group, _ := strings.Cut(pattern, ".")
+	if name == "*" {
+		return group == "*" || group == o.of.Group
+	}
+	return name == o.of.Resource && (group == o.of.Group || o.of.Group == unknownGroup)
+}

@@ -1,0 +1,123 @@
+package kubenode
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	quantity "k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// CapacityReport checks whether the cluster needs another worker or could do without one. Its result is a Capacity. It
+// never lists all Pods, only unscheduled Pods and the Pods on a sample of workers; API servers have an index for both
+// queries.
+type CapacityReport struct {
+	API kubeapi.API `json:"api"`
+	// Workers lists the hosts with the worker role, in cluster file order. Staying lists the workers that also have
+	// another role.
+	Workers []string `json:"workers"`
+	Staying []string `json:"staying,omitempty"`
+}
+
+// Capacity describes the effect of adding or removing a worker.
+type Capacity struct {
+	Pending capacity.Pending `json:"pending"`
+	// Idle is empty if an additional worker would help.
+	Idle []capacity.Idle `json:"idle,omitempty"`
+	// Workers is the number of workers that accept Pods. Examined is the number of workers whose Pods were read.
+	Workers  int `json:"workers"`
+	Examined int `json:"examined"`
+}
+
+// capacityTime limits this advisory report so that it does not use up the time of other reports in the same request.
+const capacityTime = 15 * time.Second
+
+// ID is the same on every host.
+func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Name: "cluster"} }
+
+// Look reads nodes and Pods.
+func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, capacityTime)
+	defer cancel()
+	c, err := r.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	starved, err := podsOn(ctx, c, "", capacity.Starved)
+	if err != nil {
+		return nil, fmt.Errorf("listing pending Pods: %w", err)
+	}
+	nodes, err := r.nodes(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("listing nodes: %w", err)
+	}
+	var used map[string]int64
+	if len(nodes) > capacity.MaxSample {
+		used = usedCPU(ctx, c)
+	}
+	var workers []capacity.Worker
+	for _, n := range capacity.Sample(nodes, used, len(starved) > 0) {
+		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
+		if err != nil {
+			return nil, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
+		}
+		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !slices.Contains(r.Staying, n.Name)})
+	}
+	found := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
+	if found.Pending.Like == "" {
+		found.Idle = capacity.FindIdle(workers)
+	}
+	return found, nil
+}
+
+// nodes returns the workers that accept Pods, in the order of Workers.
+func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
+	byName := map[string]*corev1.Node{}
+	err := c.EachNode(ctx, "spec.unschedulable!=true", func(n *corev1.Node) {
+		if capacity.Schedulable(n) {
+			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
+			byName[n.Name] = n
+		}
+	})
+	var nodes []*corev1.Node
+	for _, name := range r.Workers {
+		if n := byName[name]; n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes, err
+}
+
+// podsOn returns the non-terminated Pods on a node for which wanted returns true. An empty node name selects
+// unscheduled Pods.
+func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev1.Pod) bool) ([]capacity.Pod, error) {
+	var pods []capacity.Pod
+	err := c.EachPod(ctx, "spec.nodeName="+node+",status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
+		if wanted(pod) {
+			pods = append(pods, capacity.NewPod(pod))
+		}
+	})
+	return pods, err
+}
+
+// usedCPU returns CPU usage in millicores by node name. The result is empty if no metrics-server responds.
+func usedCPU(ctx context.Context, c *kube.Client) map[string]int64 {
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	list, _ := c.List(ctx, kube.Ref{APIVersion: "metrics.k8s.io/v1beta1", Kind: "NodeMetrics"}, "")
+	used := map[string]int64{}
+	for _, m := range list {
+		text, _, _ := unstructured.NestedString(m.Object, "usage", "cpu")
+		amount, _ := quantity.ParseQuantity(text)
+		used[m.GetName()] = amount.MilliValue()
+	}
+	return used
+}

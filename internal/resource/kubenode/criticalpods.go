@@ -1,0 +1,66 @@
+package kubenode
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// CriticalPodsRun checks, with the kubelet's credentials, that the node's network Pods are ready again after a change
+// of container runtime. Node readiness is not enough: a node is Ready as soon as a runtime responds, even if the
+// runtime cannot start containers.
+type CriticalPodsRun struct {
+	API  kubeapi.API `json:"api"`
+	Node string      `json:"node"`
+	// Runtime is the name of the runtime, which is the prefix of its container IDs.
+	Runtime string `json:"runtime"`
+}
+
+// ID is named after the node.
+func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-pods", Name: p.Node} }
+
+// Check examines the node's node-critical DaemonSet Pods that use the host network and do not mount a runtime's paths.
+func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
+	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	c, err := asKubelet(limited, env, p.API, p.Node)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	pods, err := c.PodsOn(limited, p.Node)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	for _, pod := range pods {
+		if !critical(pod) {
+			continue
+		}
+		for _, s := range pod.Status.ContainerStatuses {
+			if s.Ready && strings.HasPrefix(s.ContainerID, p.Runtime+"://") {
+				continue
+			}
+			why := fmt.Sprintf("Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
+			if w := s.State.Waiting; w != nil {
+				why += ": " + resource.WithReason(w.Reason, w.Message)
+			}
+			return why, nil
+		}
+	}
+	return "", nil
+}
+
+func critical(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return owner != nil && owner.Kind == "DaemonSet" && pod.DeletionTimestamp == nil && pod.Spec.HostNetwork &&
+		pod.Spec.PriorityClassName == "system-node-critical" &&
+		!slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.HostPath != nil && runtimeAt(v.HostPath.Path) != ""
+		})
+}

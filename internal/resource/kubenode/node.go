@@ -1,0 +1,321 @@
+// Package kubenode contains the resources, probes and reports for Kubernetes Nodes: labels and taints, cordons, drains
+// and deletion, and what a host does with its kubelet's credentials to register its Node and use its Pod CIDRs.
+package kubenode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Taint is a taint of a node.
+type Taint struct {
+	Key    string `json:"key"`
+	Value  string `json:"value,omitempty"`
+	Effect string `json:"effect"`
+}
+
+// name returns the key and effect, which identify a taint: "node-role.kubernetes.io/control-plane:NoSchedule".
+func (t Taint) name() string { return t.Key + ":" + t.Effect }
+
+// Node manages the parts of a host's Node object that the cluster file specifies. It never creates the object: the
+// kubelet registers it, and Apply waits up to two minutes for that. Node also uncordons a node that Drain cordoned (see
+// LeavingAnnotation).
+type Node struct {
+	kubeapi.API `json:"api"`
+	Name        string `json:"name"`
+	// Labels and Taints are required on the node, which may also have others. Labels and taints that Kubewright set
+	// earlier and that are no longer listed are removed.
+	Labels map[string]string `json:"labels,omitempty"`
+	Taints []Taint           `json:"taints,omitempty"`
+	// Kubelet is the minor version ("v1.37") that the kubelet must report before the node is uncordoned. If it is
+	// empty, any version is accepted.
+	Kubelet string `json:"kubelet,omitempty"`
+	// Runtime is the name of the container runtime that the node must report before it is uncordoned.
+	Runtime string `json:"runtime,omitempty"`
+	// Replaces is the start time of the kubelet that the node is drained to restart. It is set if the API shows no
+	// difference between the old and the new kubelet. It is stored in replacedAnnotation, so that the plan can include
+	// the uncordon in advance.
+	Replaces string `json:"replaces,omitempty"`
+}
+
+const (
+	// registerTime is how long a kubelet may take to register its node. Registration normally takes a second or two
+	// once an API server responds.
+	registerTime = 2 * time.Minute
+	// registerPause is the polling interval while waiting for a node.
+	registerPause = 250 * time.Millisecond
+
+	// labelsAnnotation and taintsAnnotation list the labels and taints that Kubewright set, sorted and comma-separated.
+	// Server-side apply cannot track the ownership of taints, because their list is atomic (listType=atomic).
+	labelsAnnotation = "kubewright.dev/labels"
+	taintsAnnotation = "kubewright.dev/taints"
+	// replacedAnnotation stores Node.Replaces from the last drain that set it.
+	replacedAnnotation = "kubewright.dev/replaced-kubelet"
+)
+
+// ID is named after the node.
+func (n Node) ID() resource.ID { return resource.ID{Kind: "node", Name: n.Name} }
+
+// nodeDetails is the observation of a Node resource.
+type nodeDetails struct {
+	// Labels and Taints map names to values. They include only those that are desired or that Kubewright set earlier.
+	Labels map[string]string `json:"labels,omitempty"`
+	Taints map[string]string `json:"taints,omitempty"`
+	// SetLabels and SetTaints are the names of those that Kubewright set earlier.
+	SetLabels []string `json:"setLabels,omitempty"`
+	SetTaints []string `json:"setTaints,omitempty"`
+	Kubelet   string   `json:"kubelet,omitempty"`
+	Runtime   string   `json:"runtime,omitempty"`
+	// Replaced is the value of replacedAnnotation.
+	Replaced string `json:"replaced,omitempty"`
+	// Leaving is set if the node has LeavingAnnotation.
+	Leaving  bool `json:"leaving,omitempty"`
+	Cordoned bool `json:"cordoned,omitempty"`
+}
+
+// Observe records nodeDetails. A missing node is Absent.
+func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	_, live, err := readNode(ctx, env, n.API, n.Name)
+	if n.API.NotCreatedYet(err) || err == nil && live == nil {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	d := nodeDetails{
+		Labels: map[string]string{}, SetLabels: splitList(live.Annotations[labelsAnnotation]),
+		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
+		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
+		Replaced: live.Annotations[replacedAnnotation], Leaving: isLeaving(live), Cordoned: live.Spec.Unschedulable,
+	}
+	for _, key := range union(n.labelNames(), d.SetLabels) {
+		if value, ok := live.Labels[key]; ok {
+			d.Labels[key] = value
+		}
+	}
+	wanted := union(n.taintNames(), d.SetTaints)
+	for _, t := range live.Spec.Taints {
+		if slices.Contains(wanted, taintName(t)) {
+			d.Taints[taintName(t)] = t.Value
+		}
+	}
+	return resource.Observed{State: resource.Present}.WithDetails(d), nil
+}
+
+// runtimeName returns the name of the container runtime that a node reports.
+func runtimeName(node *corev1.Node) string {
+	name, _, _ := strings.Cut(node.Status.NodeInfo.ContainerRuntimeVersion, "://")
+	return name
+}
+
+// wrongKubelet reports whether a kubelet's minor version differs from the required one.
+func (n Node) wrongKubelet(kubelet string) bool {
+	return n.Kubelet != "" && semver.MajorMinor(kubelet) != n.Kubelet
+}
+
+// union returns the sorted strings that are in a or b.
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// splitList splits a comma-separated list. An empty string has no items.
+func splitList(s string) []string {
+	if s == "" {
+		return nil
+	}
+	return strings.Split(s, ",")
+}
+
+// taintName is like Taint.name for a taint from the API.
+func taintName(t corev1.Taint) string { return Taint{Key: t.Key, Effect: string(t.Effect)}.name() }
+
+func hasTaint(node *corev1.Node, key string) bool {
+	return slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == key })
+}
+
+func (n Node) labelNames() []string { return slices.Sorted(maps.Keys(n.Labels)) }
+
+func (n Node) taintNames() []string {
+	var names []string
+	for _, t := range n.Taints {
+		names = append(names, t.name())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Diff lists each label and taint that changes.
+func (n Node) Diff(o resource.Observed) []resource.Change {
+	var changes []resource.Change
+	if o.State == resource.Absent {
+		changes = append(changes, resource.Change{What: "registered", Old: "no", New: "yes"})
+	}
+	d := resource.DetailsOf[nodeDetails](o)
+	add := func(kind string, live map[string]string, name, want string, wanted bool) {
+		is, there := live[name]
+		if there != wanted || is != want {
+			changes = append(changes, resource.Change{What: kind + " " + name, Old: resource.Presence(is, there),
+				New: resource.Presence(want, wanted)})
+		}
+	}
+	for _, key := range union(n.labelNames(), d.SetLabels) {
+		want, ok := n.Labels[key]
+		add("label", d.Labels, key, want, ok)
+	}
+	for _, name := range union(n.taintNames(), d.SetTaints) {
+		i := slices.IndexFunc(n.Taints, func(t Taint) bool { return t.name() == name })
+		if i < 0 {
+			add("taint", d.Taints, name, "", false)
+		} else {
+			add("taint", d.Taints, name, n.Taints[i].Value, true)
+		}
+	}
+	if o.State != resource.Absent && n.wrongKubelet(d.Kubelet) {
+		changes = append(changes, resource.Change{What: "kubelet", Old: d.Kubelet, New: n.Kubelet})
+	}
+	if o.State != resource.Absent && n.Runtime != "" && d.Runtime != n.Runtime {
+		changes = append(changes, resource.Change{What: "container runtime", Old: d.Runtime, New: n.Runtime})
+	}
+	if n.Replaces != "" && d.Replaced != n.Replaces {
+		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
+	}
+	switch {
+	case d.Leaving && d.Cordoned:
+		changes = append(changes,
+			resource.Change{What: "cordoned", Old: "yes", New: "no", Why: "the node stays in the cluster after its drain"})
+	case d.Leaving:
+		changes = append(changes,
+			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
+	}
+	if len(changes) > 0 {
+		return changes
+	}
+	// Record labels and taints that already match, so that they are removed once they are no longer wanted.
+	for annotation, names := range map[string][2]string{
+		labelsAnnotation: {strings.Join(d.SetLabels, ","), strings.Join(n.labelNames(), ",")},
+		taintsAnnotation: {strings.Join(d.SetTaints, ","), strings.Join(n.taintNames(), ",")},
+	} {
+		if names[0] != names[1] {
+			changes = append(changes, resource.Change{What: "annotation " + annotation, Old: names[0], New: names[1]})
+		}
+	}
+	slices.SortFunc(changes, func(a, b resource.Change) int { return strings.Compare(a.What, b.What) })
+	return changes
+}
+
+// Apply waits until the node is registered and sets its labels and taints. It uncordons a node that Drain cordoned.
+func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	c, live, err := n.waitRegistered(ctx, env)
+	if err != nil {
+		return err
+	}
+	return changeNode(ctx, c, live, n.patch)
+}
+
+// changeNode applies a JSON merge patch that is computed from the live node and is valid only for that resource
+// version. A nil patch changes nothing. After a conflict with a controller, it reads the node again and retries.
+func changeNode(ctx context.Context, c *kube.Client, live *corev1.Node,
+	patch func(live *corev1.Node) map[string]any) error {
+	ref := kube.NodeRef(live.Name)
+	for range 5 {
+		change := patch(live)
+		if change == nil {
+			return nil
+		}
+		b, err := json.Marshal(change)
+		if err != nil {
+			return err
+		}
+		_, err = c.Patch(ctx, ref, types.MergePatchType, b)
+		if !kube.IsConflict(err) {
+			if err != nil {
+				return kubeapi.MarkTransient(fmt.Errorf("patching node %s: %w", ref.Name, err))
+			}
+			return nil
+		}
+		if live, err = c.Node(ctx, ref.Name, kube.Current); err != nil {
+			return kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", ref.Name, err))
+		}
+	}
+	return resource.TransientError{Err: fmt.Errorf("cannot patch node %s: repeated conflicts with other updates",
+		ref.Name)}
+}
+
+// waitRegistered waits until the node exists and reports the required kubelet and runtime.
+func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
+	c *kube.Client, live *corev1.Node, err error,
+) {
+	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
+		c, live, err = readNode(ctx, env, n.API, n.Name)
+		_, passes := errors.AsType[resource.TransientError](err)
+		switch {
+		case passes:
+			return err.Error(), nil
+		case err == nil && live == nil:
+			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
+		case err == nil && n.wrongKubelet(live.Status.NodeInfo.KubeletVersion):
+			return fmt.Sprintf("its kubelet still reports version %s", live.Status.NodeInfo.KubeletVersion), nil
+		case err == nil && n.Runtime != "" && runtimeName(live) != n.Runtime:
+			return fmt.Sprintf("its kubelet still reports %s", runtimeName(live)), nil
+		}
+		return "", err
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("timed out after %s waiting for node %s to register: %s; see \"journalctl -u kubelet\" on that host",
+			registerTime, n.Name, why)
+	}
+	return c, live, err
+}
+
+// patch returns the JSON merge patch for the node. Null values remove labels and annotations. The list of taints is
+// replaced as a whole, so the patch is valid only for this resource version.
+func (n Node) patch(live *corev1.Node) map[string]any {
+	was := live.Annotations
+	labels := map[string]any{}
+	for _, key := range splitList(was[labelsAnnotation]) {
+		labels[key] = nil
+	}
+	for key, value := range n.Labels {
+		labels[key] = value
+	}
+	taints := slices.DeleteFunc(slices.Clone(live.Spec.Taints), func(t corev1.Taint) bool {
+		name := taintName(t)
+		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name)
+	})
+	for _, t := range n.Taints {
+		taints = append(taints, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
+	}
+	annotations := map[string]any{labelsAnnotation: nil, taintsAnnotation: nil}
+	if len(n.Labels) > 0 {
+		annotations[labelsAnnotation] = strings.Join(n.labelNames(), ",")
+	}
+	if len(n.Taints) > 0 {
+		annotations[taintsAnnotation] = strings.Join(n.taintNames(), ",")
+	}
+	if n.Replaces != "" {
+		annotations[replacedAnnotation] = n.Replaces
+	}
+	spec := map[string]any{"taints": taints}
+	if isLeaving(live) {
+		annotations[LeavingAnnotation], spec["unschedulable"] = nil, nil
+	}
+	return map[string]any{
+		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "labels": labels,
+			"annotations": annotations},
+		"spec": spec,
+	}
+}

@@ -1,0 +1,81 @@
+package kubenode
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Registered ensures that a host whose kubelet has joined has a Node object. A kubelet registers its node only at
+// startup: after "kubectl delete node" it runs without one until it is restarted. Apply restarts it.
+type Registered struct {
+	// Node is the name of the node.
+	Node string `json:"node"`
+	// API is accessed with the kubelet's credentials. On a control plane node it lists only the local API server,
+	// because the kubelet uses no other and may have to start it first.
+	API kubeapi.API `json:"api"`
+}
+
+// selfRegisterTime is how long a kubelet that has just started may take to register its node before it is restarted.
+const selfRegisterTime = 5 * time.Second
+
+// ID is named after the node.
+func (n Registered) ID() resource.ID { return resource.ID{Kind: "node-registered", Name: n.Node} }
+
+// Observe queries the API. The value "registered" is "no" only if an API server confirms that the node is missing. The
+// state is always Present, because plans show no reason for the creation of an absent resource.
+func (n Registered) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	return resource.Observed{State: resource.Present,
+		Values: map[string]string{"registered": resource.YesNo(live != nil || !asked)}}, nil
+}
+
+// Diff reports the kubelet restart and its effect on Pods.
+func (n Registered) Diff(o resource.Observed) []resource.Change {
+	if o.Value("registered") != "no" {
+		return nil
+	}
+	return []resource.Change{{
+		What: "registered", Old: "no", New: "yes", Disturbs: true,
+		Why: "the kubelet is restarted: this host's Node object was deleted, and a kubelet registers its node only " +
+			"at startup. The node gets a different Pod CIDR, so its Pods are re-created",
+	}}
+}
+
+// Apply restarts the kubelet, unless it registers the node by itself, and waits for the node.
+func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	why, err := n.wait(ctx, env, selfRegisterTime)
+	if err != nil || why == "" {
+		return err
+	}
+	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
+		return fmt.Errorf("restarting the kubelet to register its node: %w", err)
+	}
+	why, err = n.wait(ctx, env, registerTime)
+	if err != nil || why == "" {
+		return err
+	}
+	return fmt.Errorf("%s within %s of the kubelet's restart; see \"journalctl -u kubelet\" on the host",
+		why, registerTime)
+}
+
+func (n Registered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
+	return resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
+		live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
+		switch {
+		case err != nil || live != nil:
+			return "", err
+		case !asked:
+			return "no API server is reachable to confirm that node " + n.Node + " is registered", nil
+		}
+		return "the kubelet has not registered node " + n.Node, nil
+	})
+}

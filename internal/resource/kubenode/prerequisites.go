@@ -1,0 +1,42 @@
+package kubenode
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// Prerequisites are the components that the user must install in a new cluster before its nodes accept ordinary Pods.
+type Prerequisites struct {
+	Plugin          bool `json:"plugin,omitempty"`
+	CloudController bool `json:"cloudController,omitempty"`
+}
+
+// Any reports whether there is at least one prerequisite.
+func (p Prerequisites) Any() bool { return p.Plugin || p.CloudController }
+
+// Missing returns the prerequisites that no node has. If only some nodes lack one, it is installed but failing on those
+// nodes.
+func (p Prerequisites) Missing(nodes []NodeFound) Prerequisites {
+	var ready, noPlugin, initialized bool
+	for _, n := range nodes {
+		ready, noPlugin, initialized = ready || n.Ready, noPlugin || n.LacksPlugin(), initialized || !n.Uninitialized
+	}
+	return Prerequisites{
+		Plugin:          p.Plugin && noPlugin && !ready,
+		CloudController: p.CloudController && len(nodes) > 0 && !initialized,
+	}
+}
+
+// HoldBack reports whether the Pods are waiting for the user to install a prerequisite. If any Pod was scheduled, the
+// prerequisites were once present, and their absence is an outage.
+func (p Prerequisites) HoldBack(nodes []*corev1.Node, pods []*corev1.Pod) bool {
+	if !p.Any() || slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" }) {
+		return false
+	}
+	var found []NodeFound
+	for _, n := range nodes {
+		found = append(found, nodeFound(n))
+	}
+	return p.Missing(found).Any()
+}

@@ -1,0 +1,229 @@
+// Package workload checks the rollouts of Deployments, DaemonSets and StatefulSets, explains why their Pods are not
+// ready, and continues rollouts that have stalled.
+package workload
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// Rollout checks that the latest revision of a Deployment, DaemonSet or StatefulSet is rolled out. A DaemonSet may lack
+// as many Pods as there are nodes that are not Ready. Other workloads may lack the Pods on unreachable nodes, provided
+// that one Pod is available. Kubernetes gives up on such Pods only after 5 minutes, and an apply with a dead host need
+// not wait for that.
+type Rollout struct {
+	API       kubeapi.API `json:"api"`
+	Kind      string      `json:"kind"`
+	Namespace string      `json:"namespace"`
+	Name      string      `json:"name"`
+	// Rounds is the number of successive batches of nodes in which a DaemonSet is rolled out, or 0 if that is
+	// irrelevant.
+	Rounds int `json:"-"`
+	// After lists the prerequisites without which the Pods cannot be scheduled. The probe does not wait for the rollout
+	// until the user has installed them.
+	After kubenode.Prerequisites `json:"after,omitzero"`
+}
+
+// roundTime is the time allowed per batch: the old Pod terminates, and the new Pod starts and runs for minReadySeconds.
+const roundTime = 25 * time.Second
+
+// RoundsOf returns the number of batches in a DaemonSet rollout on the given number of nodes, with maxUnavailable at
+// 10% (rounded up).
+func RoundsOf(nodes int) int {
+	atOnce := max(1, (nodes+9)/10)
+	return (nodes + atOnce - 1) / atOnce
+}
+
+// Takes returns the time allowed for all batches.
+func (p Rollout) Takes() time.Duration { return time.Duration(p.Rounds) * roundTime }
+
+// ID is named after the workload: "DaemonSet kube-system/kube-proxy".
+func (p Rollout) ID() resource.ID { return resource.ID{Kind: "rollout", Name: p.ref().String()} }
+
+func (p Rollout) ref() kube.Ref {
+	return kube.Ref{APIVersion: "apps/v1", Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
+}
+
+// Check reads the workload. If it is not rolled out, the reason gives the Pod counts and explains why one Pod is not
+// ready.
+func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
+	if _, err := kube.KindOf("apps/v1", p.Kind); err != nil {
+		return "", err
+	}
+	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	c, err := p.API.Open(limited, env)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	why, err := p.status(limited, env, c, kube.Cached)
+	if err == nil && why == "" { // confirm uncached: the cache may predate the apply or miss new nodes
+		why, err = p.status(limited, env, c, kube.Current)
+	}
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	return why, nil
+}
+
+// status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete.
+func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness) (string, error) {
+	get := c.Get
+	if read == kube.Cached {
+		get = c.GetCached
+	}
+	u, err := get(ctx, p.ref())
+	if kube.IsNotFound(err) {
+		return fmt.Sprintf("%s does not exist", p.ref()), nil
+	}
+	if err != nil {
+		return "", err
+	}
+	why := rolloutProgress(u, 0)
+	if why == "" {
+		return p.recentCrash(ctx, env, c, read, u)
+	}
+	nodes, err := c.Nodes(ctx, read)
+	if err != nil {
+		return "", err
+	}
+	// The Pods only add detail. If they cannot be listed, report the counts alone.
+	pods, err := workloadPods(ctx, c, read, u)
+	if err == nil && p.After.HoldBack(nodes, pods) {
+		return "", nil
+	}
+	if err == nil || p.Kind == "DaemonSet" {
+		if missing := toleratedMissing(p.Kind, nodes, pods); missing > 0 && rolloutProgress(u, missing) == "" {
+			return "", nil
+		}
+	}
+	why = fmt.Sprintf("%s: %s", p.ref(), why)
+	if trouble, crashed := podTrouble(pods); trouble != "" {
+		why += "; " + trouble + p.crashLog(ctx, c, crashed)
+	}
+	return why, nil
+}
+
+// crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.
+func (p Rollout) crashLog(ctx context.Context, c *kube.Client, of crash) string {
+	if of.container == "" {
+		return ""
+	}
+	limited, cancel := context.WithTimeout(ctx, logTime)
+	defer cancel()
+	lines, err := c.Log(limited, p.Namespace, of.pod, of.container, of.restarted, resource.LastLines)
+	if said := resource.RelevantLines(lines); err == nil && len(said) > 0 {
+		return ": " + strings.Join(said, " | ")
+	}
+	return ""
+}
+
+// logTime is the timeout for fetching a log from a kubelet.
+const logTime = 2 * time.Second
+
+// recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
+// skips the check if all Pods have been ready for long enough to be available.
+func (p Rollout) recentCrash(
+	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+) (string, error) {
+	ready, _, _ := unstructured.NestedInt64(u.Object, "status", "numberReady")
+	available, _, _ := unstructured.NestedInt64(u.Object, "status", "numberAvailable")
+	if p.Kind != "DaemonSet" || available >= ready {
+		return "", nil
+	}
+	pods, err := workloadPods(ctx, c, read, u)
+	if err != nil {
+		return "", err
+	}
+	trouble, crashed := restartedPod(pods, env.Kernel.Now())
+	if trouble == "" {
+		return "", nil
+	}
+	return fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.crashLog(ctx, c, crashed)), nil
+}
+
+// toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
+func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int64 {
+	n := int64(0)
+	if kind == "DaemonSet" {
+		for _, node := range nodes {
+			if !kube.IsNodeReady(node) {
+				n++
+			}
+		}
+		return n
+	}
+	unreachable := map[string]bool{}
+	for _, node := range nodes {
+		unreachable[node.Name] = kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
+	}
+	for _, pod := range pods {
+		if unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil {
+			n++
+		}
+	}
+	return min(n, int64(len(pods))-1)
+}
+
+// rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status
+// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). Up to missing Pods may be absent.
+func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
+	number := func(fields ...string) int64 {
+		n, _, _ := unstructured.NestedInt64(u.Object, fields...)
+		return n
+	}
+	if number("status", "observedGeneration") < u.GetGeneration() {
+		return "its controller has not observed the latest change yet"
+	}
+	want := int64(1)
+	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
+		want = n
+	}
+	updated, available := number("status", "updatedReplicas"), number("status", "availableReplicas")
+	if u.GetKind() == "DaemonSet" {
+		want, updated = number("status", "desiredNumberScheduled"), number("status", "updatedNumberScheduled")
+		// A Pod is available only after minReadySeconds, which paces the rollout. A joining node need not wait for
+		// that.
+		available = max(number("status", "numberAvailable"), number("status", "numberReady"))
+	}
+	switch {
+	case updated < want-missing:
+		return fmt.Sprintf("%d of %d Pods are up to date", updated, want)
+	case u.GetKind() == "Deployment" && number("status", "replicas") > updated:
+		return fmt.Sprintf("%d outdated Pods still exist", number("status", "replicas")-updated)
+	case available < want-missing:
+		return fmt.Sprintf("%d of %d Pods are available", available, want)
+	}
+	return ""
+}
+
+// workloadPods returns the Pods that a workload's selector matches.
+func workloadPods(
+	ctx context.Context, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+) ([]*corev1.Pod, error) {
+	m, _, err := unstructured.NestedMap(u.Object, "spec", "selector")
+	if err != nil {
+		return nil, err
+	}
+	var s metav1.LabelSelector
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(m, &s); err != nil {
+		return nil, err
+	}
+	selector, err := metav1.LabelSelectorAsSelector(&s)
+	if err != nil {
+		return nil, err
+	}
+	return c.Pods(ctx, u.GetNamespace(), selector.String(), read)
+}

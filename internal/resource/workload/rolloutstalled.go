@@ -1,0 +1,124 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// RolloutNotStalled is the remediation for a Rollout. The DaemonSet controller counts Pods on dead nodes as
+// unavailable, so it stops replacing Pods once a tenth of the nodes are dead, which is one node in a small cluster.
+// This resource replaces the outdated Pods at the controller's pace.
+type RolloutNotStalled struct {
+	Of Rollout `json:"of"`
+}
+
+// Remediation returns the resource that continues a rollout stalled by dead nodes.
+func (p Rollout) Remediation() resource.Resource { return RolloutNotStalled{p} }
+
+// ID is named after the workload.
+func (r RolloutNotStalled) ID() resource.ID {
+	return resource.ID{Kind: "rollout-not-stalled", Name: r.Of.ref().String()}
+}
+
+// Observe returns Absent if Pods are due for replacement. It leaves read errors for the probe to report.
+func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	if _, due, _ := r.nextBatch(ctx, env); len(due) > 0 {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	return resource.Observed{State: resource.Present}, nil
+}
+
+// Diff reports the replacement of outdated Pods.
+func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
+	if o.State == resource.Present {
+		return nil
+	}
+	return []resource.Change{{What: "Pods", Old: "outdated", New: "replaced", Why: "dead nodes stall the rollout"}}
+}
+
+// Apply replaces the Pods in batches, and stops if the replacements do not stay ready.
+func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	for {
+		replaced := false
+		_, err := resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
+			c, due, steady := r.nextBatch(ctx, env)
+			if len(due) > 0 && !steady {
+				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
+			}
+			for _, pod := range due {
+				if err := c.DeleteGracefully(ctx, pod); err != nil {
+					return "", kubeapi.MarkTransient(err)
+				}
+				replaced = true
+			}
+			return "", nil
+		})
+		if err != nil || !replaced {
+			return err
+		}
+	}
+}
+
+// WhyNot explains why a new Pod is not ready.
+func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string {
+	why, _ := r.Of.Check(ctx, env)
+	return why
+}
+
+func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
+	c *kube.Client, due []*corev1.Pod, steady bool,
+) {
+	c, err := r.Of.API.Open(ctx, env)
+	if err != nil || r.Of.Kind != "DaemonSet" {
+		return nil, nil, false
+	}
+	set, err := c.Get(ctx, r.Of.ref())
+	if err != nil {
+		return nil, nil, false
+	}
+	nodes, errNodes := c.Nodes(ctx, kube.Cached)
+	pods, err := workloadPods(ctx, c, kube.Current, set)
+	if err != nil || errNodes != nil {
+		return nil, nil, false
+	}
+	due, steady = stalledPods(set, nodes, pods, env.Kernel.Now())
+	return c, due, steady
+}
+
+// stalledPods returns the next Pods to replace, and whether every Ready node has a Pod that has been ready for long
+// enough.
+func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod, now time.Time) (
+	due []*corev1.Pod, steady bool,
+) {
+	alive, atOnce := map[string]bool{}, (len(nodes)+9)/10
+	for _, node := range nodes {
+		if kube.IsNodeReady(node) {
+			alive[node.Name] = true
+		}
+	}
+	if len(nodes)-len(alive) < atOnce {
+		return nil, false
+	}
+	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
+	current, served := set.GetAnnotations()["deprecated.daemonset.template.generation"], 0
+	for _, pod := range pods {
+		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil {
+			continue
+		}
+		if pod.Labels["pod-template-generation"] != current && len(due) < atOnce {
+			due = append(due, pod)
+		}
+		since := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time
+		if kube.IsPodReady(pod) && now.Sub(since) >= time.Duration(seconds)*time.Second {
+			served++
+		}
+	}
+	return due, served >= len(alive)
+}

@@ -1,0 +1,86 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// RolloutUnseen resets the status of a Deployment or DaemonSet to show that its controller has not observed it yet.
+// After a restore, the status is stale: for example, it may count Pods as available that were lost with their nodes.
+// Apply it while no controller runs; the controllers update the status as soon as they start.
+type RolloutUnseen struct {
+	Of Rollout `json:"of"`
+}
+
+// ID is named after the workload.
+func (r RolloutUnseen) ID() resource.ID {
+	return resource.ID{Kind: "rollout-unseen", Name: r.Of.ref().String()}
+}
+
+// OfCluster marks the resource as belonging to the cluster.
+func (r RolloutUnseen) OfCluster() {}
+
+// Observe reads the workload's observedGeneration. A missing workload needs no change.
+func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	c, err := r.Of.API.Open(ctx, env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	u, err := c.Get(ctx, r.Of.ref())
+	if kube.IsNotFound(err) {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, kubeapi.MarkTransient(err)
+	}
+	seen, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
+	return resource.Observed{State: resource.Present, Values: map[string]string{"seen": resource.YesNo(seen > 0)}}, nil
+}
+
+// Diff reports the reset of the status.
+func (r RolloutUnseen) Diff(o resource.Observed) []resource.Change {
+	if o.Value("seen") != "yes" {
+		return nil
+	}
+	return []resource.Change{{What: "status", Old: "from the backup", New: "unknown"}}
+}
+
+// Apply resets the status of the workload, and that of a Deployment's ReplicaSets, from which its counts are derived.
+func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	c, err := r.Of.API.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	u, err := c.Get(ctx, r.Of.ref())
+	if err != nil {
+		return kubeapi.MarkTransient(err)
+	}
+	patch := func(of kube.Ref, status string) error {
+		if _, err := c.Patch(ctx, of, types.MergePatchType, []byte(`{"status":`+status+`}`), "status"); err != nil {
+			return kubeapi.MarkTransient(fmt.Errorf("%s: %w", of, err))
+		}
+		return nil
+	}
+	if r.Of.Kind == "Deployment" {
+		sets, err := c.List(ctx, kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}, "")
+		if err != nil {
+			return kubeapi.MarkTransient(err)
+		}
+		for _, s := range sets {
+			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == u.GetUID() {
+				if err := patch(kube.RefOf(&s),
+					`{"replicas":0,"fullyLabeledReplicas":0,"readyReplicas":0,"availableReplicas":0,"observedGeneration":0}`); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return patch(r.Of.ref(), `{"observedGeneration":0}`)
+}
