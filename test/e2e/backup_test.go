@@ -368,14 +368,18 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	refused("another key", "none of the given keys can decrypt", path, "--identity", filepath.Join(o.dir, "other.key"))
 	refused("an unknown name", "backup e2e-0 not found", "e2e-0")
 	o.refusesForgeries(t, path)
-	o.on(t, "m1", "fallocate -l $(($(df --output=avail -B1 /var/lib/etcd | tail -1) - 1000000)) /var/lib/etcd/full")
+	// The disk is filled before each command, because the kubelet frees some space when it removes old containers.
+	const fill = "n=$(($(df --output=avail -B1 /var/lib/etcd | tail -1) - 300000)); " +
+		"[ $n -le 0 ] || fallocate -l $n $(mktemp /var/lib/etcd/full.XXXX)"
+	o.on(t, "m1", fill)
 	refused("a full disk", "restoring the etcd snapshot needs", path)
+	o.on(t, "m1", fill)
 	if r := o.run(t, "backup", "now"); r.code == 0 || !strings.Contains(r.stderr, "not enough disk space") {
 		t.Errorf("on a full disk, backup now exits with %d:\n%s", r.code, r.stderr)
 	}
 	if got := o.run(t, "status").stdout; !strings.Contains(got, "the last backup failed") {
 		t.Errorf("status does not report the failed backup:\n%s", got)
 	}
-	o.on(t, "m1", "rm /var/lib/etcd/full")
+	o.on(t, "m1", "rm /var/lib/etcd/full.*")
 	o.must(t, "backup", "now")
 }

@@ -22,6 +22,9 @@ const RestoreDir = resource.Dir + "/restore"
 // All etcd hosts may request it.
 const BackupKeySecret = "backup-file-key"
 
+// walSpace is the disk space that a new etcd member allocates for its write-ahead log: two segments of 64 MB.
+const walSpace = 2 * 64_000_000
+
 // BackupFetched ensures that a host has a complete backup that it can decrypt, and the disk space to restore it. All of
 // this is checked before anything is stopped.
 type BackupFetched struct {
@@ -69,7 +72,7 @@ func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil {
 		return err
 	}
-	if err := resource.RequireDiskSpace(env, dir, 2*b.State, "restoring the etcd snapshot"); err != nil {
+	if err := resource.RequireDiskSpace(env, dir, 2*b.State+walSpace, "restoring the etcd snapshot"); err != nil {
 		return err
 	}
 	from, err := b.open(ctx, env)

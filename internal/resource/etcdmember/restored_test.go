@@ -136,7 +136,8 @@ func TestBackupIsNotFetched(t *testing.T) {
 		want    string
 	}{
 		{"another key", content, make([]byte, 16), 1 << 30, "corrupt"},
-		{"not enough disk space", content, key, uint64(len(state)), "restoring the etcd snapshot needs 8.062KiB in /var/lib"},
+		{"no space for the write-ahead log", content, key, 100 << 20,
+			"restoring the etcd snapshot needs 122.1MiB in /var/lib"},
 		{"truncated", content[:len(content)-20], key, 1 << 30, "truncated"},
 	} {
 		m, env, _ := restoring(t, c.content, c.key)
