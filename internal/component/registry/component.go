@@ -1,6 +1,6 @@
 // Package registry plans the cluster's replicated image registry on hosts with the registry role: binaries, settings, a
-// certificate and units. It derives steps from the cluster model and the bundle. Package internal/host/registry implements
-// serving and replication.
+// certificate and units. It derives steps from the cluster model and the bundle. Package internal/host/registry
+// implements serving and replication.
 package registry
 
 import (

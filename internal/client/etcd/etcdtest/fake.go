@@ -1,5 +1,5 @@
-// Package etcdtest provides an in-memory etcd cluster for tests. Its members serve gRPC and reject requests like those of
-// etcd v3.7. It tracks membership, voting, leadership and lagging learners. It stores no data, and a member that has
+// Package etcdtest provides an in-memory etcd cluster for tests. Its members serve gRPC and reject requests like those
+// of etcd v3.7. It tracks membership, voting, leadership and lagging learners. It stores no data, and a member that has
 // connected once counts as connected forever.
 package etcdtest
 
