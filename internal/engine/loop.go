@@ -95,7 +95,14 @@ func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 			}
 			at.stale = false
 		}
-		if err := l.plan(ctx, op, at); err != nil {
+		// A retry keeps its steps. With fresh facts, the operation could drop a step that failed halfway, or whose host
+		// was lost, and the steps that depend on it would run.
+		if retry := round > 1 && at.latest.Complete == nil; !retry {
+			if err := l.next(ctx, op, at); err != nil {
+				return err
+			}
+		}
+		if err := l.plan(ctx, at); err != nil {
 			return err
 		}
 		if err := l.admit(at); err != nil {

@@ -215,9 +215,8 @@ func TestLoopRules(t *testing.T) {
 			failures: map[string]int{"destroy": 1}, want: "destroy fails, destroy"},
 		"an unannounced destructive change stops the run": {want: "a", wantErr: "not in the plan",
 			op: scripted(completeRound(loopSteps("a")), completeRound(loopSteps("b", "destroy")))},
-		"an unannounced destructive change stops a retry": {want: "a fails", wantErr: "not in the plan",
-			op: scripted(round{Steps: loopSteps("a"), Retries: 2, KeepGoing: true},
-				round{Steps: loopSteps("destroy"), Retries: 2, KeepGoing: true, Then: then("b")}),
+		"a retry neither drops nor adds steps": {want: "a fails, a, b",
+			op:       scripted(round{Steps: loopSteps("a", "b"), Retries: 2}, round{Steps: loopSteps("b", "destroy")}),
 			failures: map[string]int{"a": 1}},
 	} {
 		t.Run(name, func(t *testing.T) {

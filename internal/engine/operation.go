@@ -33,7 +33,7 @@ type Round struct {
 
 	// Refused lists the steps that must not run, and why. They count as failed.
 	Refused []run.Failure
-	// Retries limits the further attempts at the round after a failure. Each is planned again.
+	// Retries limits the further attempts after a failure. Each compares the same steps with the hosts again.
 	Retries int
 	// KeepGoing continues with Then even if the round fails. The run still ends with the error.
 	KeepGoing bool

@@ -24,14 +24,17 @@ type plannedRound struct {
 // Plan returns the plan of an operation's first round. It changes nothing.
 func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 	var at progress
-	if err := l.plan(ctx, op, &at); err != nil {
+	if err := l.next(ctx, op, &at); err != nil {
+		return nil, err
+	}
+	if err := l.plan(ctx, &at); err != nil {
 		return nil, err
 	}
 	return at.latest.plan, nil
 }
 
-// plan takes a snapshot, asks the operation for its next round, and compares the round's steps with the hosts.
-func (l Loop) plan(ctx context.Context, op Operation, at *progress) (err error) {
+// next takes a snapshot, and asks the operation for its next round.
+func (l Loop) next(ctx context.Context, op Operation, at *progress) (err error) {
 	needs := op.Needs()
 	if needs.Preflight != nil {
 		checks := *needs.Preflight
@@ -43,9 +46,13 @@ func (l Loop) plan(ctx context.Context, op Operation, at *progress) (err error) 
 		return err
 	}
 	next.Failed = slices.Clip(at.failed)
-	if next.Round, err = op.Next(next.Snapshot); err != nil {
-		return err
-	}
+	next.Round, err = op.Next(next.Snapshot)
+	return err
+}
+
+// plan compares the steps of the latest round with the hosts.
+func (l Loop) plan(ctx context.Context, at *progress) (err error) {
+	next := &at.latest
 	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Problems: next.Findings}
 	if l.Force {
 		in.Problems = override(in.Problems, at.agreed)
