@@ -150,7 +150,9 @@ func (l Loop) runPartial(ctx context.Context, at *progress) error {
 	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
 		return nil
 	}
-	l.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
+	if !at.latest.Minor {
+		l.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
+	}
 	for _, f := range refused {
 		l.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
 		l.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})

@@ -39,6 +39,8 @@ type Round struct {
 	KeepGoing bool
 	// Irreversible makes the loop ignore interrupts once this round has succeeded.
 	Irreversible bool
+	// Minor marks a round that only updates records. It does not restart the count of steps that the user sees.
+	Minor bool
 	// Explain, if not nil, adds consequences and advice to the error of a failed round.
 	Explain func(error) error
 }
