@@ -2,9 +2,12 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -72,9 +75,26 @@ func (n Node) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) e
 		err = lockOrAdvise(ctx, s)
 	}
 	if err == nil {
-		_, err = s.Run(ctx, n, engine.Hooks{Confirm: ask})
+		err = n.runOnAnyControlPlane(ctx, s, ask)
 	}
 	return s.FinalError(ctx, err)
+}
+
+// runOnAnyControlPlane runs the operation. If a control plane is lost before the plan is shown, it tries another.
+func (n Node) runOnAnyControlPlane(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
+	for left := len(s.Cluster().With(v1alpha1.ControlPlane)); ; left-- {
+		shown := false
+		_, err := s.Run(ctx, n, engine.Hooks{Confirm: func(p *plan.Plan) error {
+			shown = true
+			return ask(p)
+		}})
+		if _, lost := errors.AsType[*agent.LostError](err); !lost || shown || left <= 1 {
+			return err
+		}
+		if err := s.Refresh(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 func checkNodeExists(ctx context.Context, s *engine.Session, node string) error {
