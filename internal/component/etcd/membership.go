@@ -532,10 +532,7 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + stops,
 			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
-		its := "its member is"
-		if len(p.doubtful) > 1 {
-			its = "their members are"
-		}
+		its := words.Plural(len(p.doubtful), "its member is", "their members are")
 		return []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
 				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Minimum resources of a control plane node, the same as in kubeadm (ControlPlaneMem and ControlPlaneNumCPU in
@@ -130,12 +131,8 @@ func internalAddresses(hosts []Host) []string {
 func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 	var list []string
 	if f := h.Found; f != nil {
-		cpus := fmt.Sprintf("%d CPUs", f.CPUs)
-		if f.CPUs == 1 {
-			cpus = "1 CPU"
-		}
 		list = append(list, fmt.Sprintf("%s, Linux %s, %s, %s, %s of memory.",
-			cmp.Or(f.OS.Name, "Unknown distribution"), f.Kernel, f.Arch, cpus,
+			cmp.Or(f.OS.Name, "Unknown distribution"), f.Kernel, f.Arch, words.Count(f.CPUs, "CPU"),
 			units.BytesSize(float64(f.Memory))))
 		given, err := netip.ParseAddr(h.Address)
 		switch has := addresses(f.Addresses); {
