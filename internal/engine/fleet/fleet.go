@@ -49,11 +49,12 @@ type member struct {
 	held            chan struct{} // semaphore that guards the fields below; also held while connecting and locking
 	client          *agent.Client
 	facts           facts.Host
-	err             error // the reason why the host is not connected
-	everConnected   bool  // a connection has succeeded at least once
-	dead            bool  // the first connection attempt failed, so the host is not retried in this run
-	failureReported bool  // the connection failure has been reported to the user
-	connecting      bool  // a background connection attempt is in progress
+	gathered        facts.Identity // the identity that plans are based on
+	err             error          // the reason why the host is not connected
+	everConnected   bool           // a connection has succeeded at least once
+	dead            bool           // the first connection attempt failed, so the host is not retried in this run
+	failureReported bool           // the connection failure has been reported to the user
+	connecting      bool           // a background connection attempt is in progress
 }
 
 func newMember(h v1alpha1.Host) *member { return &member{host: h, held: make(chan struct{}, 1)} }
@@ -127,10 +128,15 @@ func (f *Fleet) gatherHostFacts(ctx context.Context, m *member) {
 	}
 	defer m.release()
 	again := m.client != nil
-	if err := f.ensure(ctx, m); err != nil || !again {
+	if f.ensure(ctx, m) != nil {
 		return
 	}
-	m.facts, m.err = m.client.Hello(ctx)
+	if again {
+		m.facts, m.err = m.client.Hello(ctx)
+	}
+	if m.err == nil {
+		m.gathered = m.facts.Identity
+	}
 }
 
 // ensure connects to a host unless it is already connected. The caller must have called m.acquire. A host that was
@@ -235,10 +241,28 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 	if err := f.reconnect(ctx, m); err != nil {
 		return nil, err
 	}
+	if err := checkUnchanged(name, m.gathered, m.facts.Identity); err != nil {
+		return nil, err
+	}
 	if err := f.lock(ctx, m, *holder); err != nil {
 		return nil, err
 	}
 	return m.client, nil
+}
+
+// checkUnchanged returns an error if a host that was reconnected is not the one that steps were planned for. Its lock
+// ended with the connection, so another cluster may have taken it. Steps of this run may add or remove the cluster ID.
+func checkUnchanged(host string, planned, now facts.Identity) error {
+	differs := func(a, b string) bool { return a != "" && b != "" && a != b }
+	const advice = "no further step was run on it. Check its address, then run the command again"
+	switch {
+	case differs(planned.Machine, now.Machine):
+		return fmt.Errorf("%s: a different machine responds after reconnecting; %s", host, advice)
+	case differs(planned.Cluster, now.Cluster):
+		return fmt.Errorf("%s: the host belongs to another cluster, %s, after reconnecting; %s", host, now.ClusterName,
+			advice)
+	}
+	return nil
 }
 
 // reconnect connects to a host again if its connection was lost. The caller must have called m.acquire.
