@@ -9,7 +9,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -19,12 +18,12 @@ const externalTime = 10 * time.Second
 
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
-func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcomponent.External, []plan.Finding, error) {
+func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcd.External, []plan.Finding, error) {
 	x := etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
 	if !w.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
 	}
-	x.Found = map[string]etcdcomponent.ExternalFound{}
+	x.Found = map[string]etcd.ExternalFound{}
 	var mu sync.Mutex
 	var failed []plan.Finding
 	err := s.fleet.Each(ctx, func(name string) {
@@ -38,13 +37,13 @@ func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcdcompon
 		if err != nil {
 			return // the host's own steps report the error
 		}
-		file, machine := etcdcomponent.ExternalQuestions(w.Cluster, x.Hosts, name)
+		file, machine := etcd.ExternalQuestions(w.Cluster, x.Hosts, name)
 		reports := []resource.Report{file}
 		if machine != nil {
 			reports = append(reports, *machine)
 		}
 		said, err := client.Look(limited, reports)
-		var found etcdcomponent.ExternalFound
+		var found etcd.ExternalFound
 		if err == nil {
 			if why := said.Get(file.ID(), &found.File); why != "" {
 				err = errors.New(why)
