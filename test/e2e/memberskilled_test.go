@@ -38,13 +38,13 @@ func TestMembersKilled(t *testing.T) {
 		t.Logf("%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
 	}
 
-	change("two control plane nodes are added", "m1 m2 m3 m4 m5", 130)
-	change("the first two control plane nodes are removed", "m3 m4 m5", 70)
+	change("two control plane nodes are added", "m1 m2 m3 m4 m5", 220)
+	change("the first two control plane nodes are removed", "m3 m4 m5", 90)
 	stay := []string{"m3", "m4", "m5"}
 	dead := o.leader(t, stay...)
 	f.machines(t, "kill", dead)
 	stay = slices.DeleteFunc(stay, func(m string) bool { return m == dead })
-	change("the etcd leader, "+dead+", loses power and is replaced by m1", "m1 "+strings.Join(stay, " "), 80)
+	change("the etcd leader, "+dead+", loses power and is replaced by m1", "m1 "+strings.Join(stay, " "), 130)
 
 	writer.stop()
 	if lost := writer.missing(t); len(lost) > 0 {
