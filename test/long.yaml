@@ -17,7 +17,8 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles && bin/kubewright bundle build --kubernetes v1.36.8
   oldest: make bundles && for v in v1.36.8 v1.35.12; do bin/kubewright bundle build --kubernetes $v; done
-  qemu: hack/install-packages.sh musl-tools qemu-system-x86
+  musl: hack/install-packages.sh musl-tools
+  qemu: hack/install-packages.sh qemu-system-x86
 
 # Names for sets of paths, for use in covers.
 areas:
@@ -68,7 +69,7 @@ tests:
     covers: [engine, internal/component]
   - name: fuzz
     run: hack/fuzz.sh 1m
-    covers: [all, hack/fuzz.sh, tools/pictures]
+    covers: [all, hack/fuzz.sh, test/long, tools/pictures]
   - name: calico-release
     run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
     needs: [calico]
@@ -228,11 +229,12 @@ tests:
     needs: [calico]
     covers: [network, endpoint, docs/examples/standalone.yaml, test/e2e/shapes_test.go]
   - name: TestNodeServices
-    needs: [bundles]
-    covers: [network, internal/component/monitoring, docs/monitoring, test/e2e/nodeservices_test.go]
+    needs: [bundles, musl]
+    covers: [network, internal/component/monitoring, docs/monitoring, test/e2e/nodeservices_test.go,
+      test/e2e/dnscache_test.go, test/e2e/monitoring_test.go]
   - name: TestCalico
     needs: [calico]
-    covers: [network, test/e2e/calico_test.go]
+    covers: [network, test/e2e/calico_test.go, test/e2e/subnets_test.go]
     realTimes: true
   - name: TestCalicoIsKept
     needs: [calico]
@@ -242,14 +244,14 @@ tests:
     covers: [network, test/e2e/calico_test.go]
   - name: TestPolicy
     needs: [calico]
-    covers: [network, test/e2e/calico_test.go]
+    covers: [network, test/e2e/calico_test.go, test/e2e/subnets_test.go]
     realTimes: true
   - name: TestOwnPlugin
     needs: [calico]
     covers: [network, test/e2e/ownplugin_test.go]
   - name: TestUpstreamNetwork
     needs: [calico]
-    covers: [network, test/e2e/upstream_test.go]
+    covers: [network, test/e2e/upstream_test.go, test/e2e/upstreambuild_test.go, test/upstream]
 
   # Container runtimes and the registry
   - name: TestRuntime
@@ -260,7 +262,7 @@ tests:
     covers: [runtime, test/e2e/docker_test.go]
   - name: TestExternalDocker
     needs: [docker]
-    covers: [runtime, test/e2e/dockerexternal_test.go]
+    covers: [runtime, test/e2e/dockerexternal_test.go, test/e2e/docker_test.go]
   - name: TestLeavingOwnDocker
     needs: [docker]
     covers: [runtime, test/e2e/dockerexternal_test.go]
