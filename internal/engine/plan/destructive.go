@@ -60,6 +60,9 @@ func (p *Plan) Announcement() Announcement {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
+		if s.Reset && s.Leaves != "" { // the warning about a renamed host has no host, but the plan shows its reset
+			a.leaving[s.Leaves] = true
+		}
 		for _, r := range s.Changes {
 			if s.destroys(r.Resource) {
 				a.targets[s.target(r.Resource)] = true

@@ -13,6 +13,7 @@ func TestAnnouncement(t *testing.T) {
 	step := plan.Step{StepID: id("m1", "etcd"), Resources: []resource.Resource{stale}}
 	leaving := step
 	leaving.Leaves = "m1"
+	reset := plan.Step{StepID: id("m1", "reset"), Leaves: "m1", Reset: true}
 	change := func(s plan.Step, r resource.ID) []plan.StepChange {
 		return []plan.StepChange{{Step: s, Changes: []plan.ResourceChange{{Resource: r}}}}
 	}
@@ -34,6 +35,10 @@ func TestAnnouncement(t *testing.T) {
 			change(step, stale.ID()), true},
 		{"its host is being removed", plan.Plan{Graph: []plan.Step{leaving}, Problems: warning},
 			change(leaving, stale.ID()), true},
+		{"its host's reset was shown", plan.Plan{Graph: []plan.Step{leaving, reset}, Steps: change(reset, config.ID())},
+			change(leaving, stale.ID()), true},
+		{"its host's removal was not shown", plan.Plan{Graph: []plan.Step{leaving, reset}},
+			change(leaving, stale.ID()), false},
 		{"a cleanup that follows a stage", plan.Plan{}, cleanup, true},
 		{"a cleanup that was withheld",
 			plan.Plan{Graph: []plan.Step{{StepID: id("m1", "incomplete"), Incomplete: true}}}, cleanup, false},
