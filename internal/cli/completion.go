@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // choices returns the completion candidates for one argument or flag.
@@ -46,8 +47,12 @@ func completeFlags(c *cobra.Command) {
 	for _, r := range v1alpha1.Roles {
 		roles = append(roles, string(r))
 	}
+	from := hostChoices
+	if c.HasParent() && c.Parent().Name() == "backup" { // there, --from names a backup
+		from = fixedChoices(operation.Newest)
+	}
 	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
-		"kubernetes": versionChoices, "from": hostChoices, "host": hostChoices} {
+		"kubernetes": versionChoices, "from": from, "host": hostChoices} {
 		if c.Flag(name) != nil {
 			// Registration fails harmlessly for an inherited flag, whose completion is already registered.
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))

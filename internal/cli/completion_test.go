@@ -30,6 +30,7 @@ func TestCompletion(t *testing.T) {
 		"node drain ": "m1 m2 of-cluster.yaml", "node drain m1 ": "", "node replace ": "m1 m2 of-cluster.yaml",
 		"node remove m1 ": "m2 of-cluster.yaml", "reset m1 m2 ": "of-cluster.yaml",
 		"etcd recover --from ":        "m1 m2 of-cluster.yaml",
+		"backup recover --from ":      "newest",
 		"node add x 10.0.0.9 --role ": "control-plane etcd worker loadbalancer registry",
 		"bundle show ":                "v1.31.2 v1.30.1", "bundle show --store none ": "",
 		"bundle export v1.31.2 ": "v1.30.1",
