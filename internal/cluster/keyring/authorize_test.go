@@ -67,7 +67,7 @@ func TestSign(t *testing.T) {
 			"is not authorized to request a signature"},
 		{"a resource that uses a secret", "cp1", credential.CA{Name: pki.Kubernetes}.ID(),
 			"is not authorized to request a signature"},
-		{"an unknown host", "nobody", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
+		{"an unknown host", "w99", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
 			"is not authorized to request a signature"},
 		{"an unknown CA", "cp1", credential.Certificate{Path: credential.PKIDir + "/strange"}.ID(),
 			"unknown CA strange"},

@@ -141,7 +141,7 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 			errors.Join(unreachable...))}
 }
 
-// agentExitTime is how long an agent can keep working after its run has ended.
+// agentExitTime is the longest time that an agent keeps working after its run has ended.
 const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
 
 // lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost

@@ -144,7 +144,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	return k
 }
 
-// kubeletPath is where bundles install the kubelet. Asking the bundle package would link it into the agent.
+// kubeletPath repeats bundle.ProgramPath("kubelet"), so that the agent does not link the bundle package.
 const kubeletPath = "/usr/local/bin/kubelet"
 
 // kubeletVersion returns the kubelet version recorded on the host. If there is no record, because an older release of

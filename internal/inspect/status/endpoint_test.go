@@ -66,7 +66,7 @@ func TestVRRPHosts(t *testing.T) {
 		{"one", map[string]facts.Host{"cp1": none, "cp2": has, "cp3": none}, []string{"cp2"}, ""},
 		{"two", map[string]facts.Host{"cp1": has, "cp2": none, "cp3": has}, []string{"cp1", "cp3"},
 			"cp1, cp3 hold the virtual IP (VIP) of the API, 10.0.0.10:6443, at the same time"},
-		{"nobody", map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none}, nil,
+		{"no holder", map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none}, nil,
 			"no host holds the virtual IP (VIP) of the API, 10.0.0.10:6443"},
 		{"the unreachable host may hold it", map[string]facts.Host{"cp1": none, "cp2": none}, nil, ""},
 	} {

@@ -65,8 +65,8 @@ type CertificateStatus struct {
 	credential.CertificateFound
 }
 
-// expiryWarningTime is how long before expiry a certificate is reported. Any apply would have renewed it well before
-// then (see pki.Problem).
+// expiryWarningTime is the remaining validity below which a certificate is reported. An apply renews certificates
+// much earlier (see pki.Problem).
 const expiryWarningTime = 30 * 24 * time.Hour
 
 // kubeletDir holds the certificates that kubelets renew themselves, at 70 to 90 % of their lifetime

@@ -21,5 +21,5 @@ const Home = resource.Dir + "/agent"
 // and the token.
 const UploadPrefix = ".kubewright-agent-"
 
-// Grace is how long the current resource may keep running after the client has disconnected.
+// Grace limits the time that the current resource may keep running after the client has disconnected.
 const Grace = 5 * time.Minute
