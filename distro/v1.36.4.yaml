@@ -4,7 +4,7 @@
 # coredns v1.14.2) or from packagers that pin the tag by its commit (wolfi-dev/os, Funtoo's and other public recipes); no program of
 # upstream depends on it. Where nobody says it yet, it is left out, and programs report "unknown".
 kubernetes: v1.36.4
-platforms: [linux/amd64]
+platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:
   kubernetes:
