@@ -11,5 +11,6 @@
 // specification (CPUs, memory, disk size) are stored. If the program is killed at any point, the next run therefore
 // finds everything that was left behind.
 //
-// The package knows nothing about Kubernetes, clusters, or how the machines are used.
+// The package knows nothing about Kubernetes, clusters, or how the machines are used. Set exists only on Linux; the
+// options and the status types are portable, because every workstation shows the commands' help.
 package machines

@@ -3,7 +3,6 @@ package machines
 import (
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"regexp"
 )
 
@@ -67,12 +66,3 @@ func checkName(kind, name string) error {
 
 // port returns the name of the machine's port on the set's bridge.
 func (m machine) port() string { return fmt.Sprintf("m%d", m.Index) }
-
-func (s *Set) machineDir(name string) string     { return filepath.Join(s.dir(), "machines", name) }
-func (s *Set) machineFile(name, f string) string { return filepath.Join(s.machineDir(name), f) }
-func (s *Set) diskFile(name string) string       { return s.machineFile(name, "disk.img") }
-func (s *Set) consoleFile(name string) string    { return s.machineFile(name, "console.log") }
-func (s *Set) cgroup(name string) (cgroup, error) {
-	trees, err := cgroupHierarchies()
-	return cgroup{trees, filepath.Join("kubewright", s.config.Name, name)}, err
-}

@@ -1,10 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-)
+import "github.com/spf13/cobra"
 
 func newCut(f *setFlags) *cobra.Command {
 	return &cobra.Command{
@@ -17,7 +13,7 @@ partition persists across restarts until you run "kubewright machines heal".`,
 			"machines cut m1 m2 m3    # from m2 and m3, in both directions",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Cut(c.Context(), names[0], names[1:]...) })
+			return f.run(c, func(set Set) error { return set.Cut(c.Context(), names[0], names[1:]...) })
 		},
 	}
 }

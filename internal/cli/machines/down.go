@@ -1,10 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-)
+import "github.com/spf13/cobra"
 
 func newDown(f *setFlags) *cobra.Command {
 	c := &cobra.Command{
@@ -15,7 +11,7 @@ devices, cgroups, processes and rules, including any left by an interrupted "kub
 root file system is kept.`,
 		Example: "  kubewright machines down m5\n  kubewright machines down --all",
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Down(c.Context(), names...) })
+			return f.run(c, func(set Set) error { return set.Down(c.Context(), names...) })
 		},
 	}
 	namesOrAll(c)

@@ -1,10 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-)
+import "github.com/spf13/cobra"
 
 func newHeal(f *setFlags) *cobra.Command {
 	return &cobra.Command{
@@ -15,7 +11,7 @@ func newHeal(f *setFlags) *cobra.Command {
 		Example: "  kubewright machines heal m1\n  kubewright machines heal m1 m2",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Heal(c.Context(), names[0], names[1:]...) })
+			return f.run(c, func(set Set) error { return set.Heal(c.Context(), names[0], names[1:]...) })
 		},
 	}
 }

@@ -1,11 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-	"github.com/kubewright/kubewright/internal/machines/inside"
-)
+import "github.com/spf13/cobra"
 
 // newSupervise returns the internal command that "machines up" and "machines start" run to supervise each test
 // machine.
@@ -13,7 +8,7 @@ func newSupervise(f *setFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "supervise NAME", Hidden: true, Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Supervise(c.Context(), names[0]) })
+			return f.run(c, func(set Set) error { return set.Supervise(c.Context(), names[0]) })
 		},
 	}
 }
@@ -22,6 +17,6 @@ func newSupervise(f *setFlags) *cobra.Command {
 func newBoot() *cobra.Command {
 	return &cobra.Command{
 		Use: "boot", Hidden: true, Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return inside.Boot("/sbin/init") },
+		RunE: func(*cobra.Command, []string) error { return boot() },
 	}
 }

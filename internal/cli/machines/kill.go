@@ -1,10 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-)
+import "github.com/spf13/cobra"
 
 func newKill(f *setFlags) *cobra.Command {
 	c := &cobra.Command{
@@ -14,7 +10,7 @@ func newKill(f *setFlags) *cobra.Command {
 power failure, unsynced writes are not lost, because they remain in this computer's page cache.`,
 		Example: "  kubewright machines kill m1\n  kubewright machines kill --all",
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Kill(c.Context(), names...) })
+			return f.run(c, func(set Set) error { return set.Kill(c.Context(), names...) })
 		},
 	}
 	namesOrAll(c)

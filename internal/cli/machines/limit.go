@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
 )
 
 func newLimit(f *setFlags) *cobra.Command {
@@ -25,7 +23,7 @@ func newLimit(f *setFlags) *cobra.Command {
 			return rate.Set(args[len(args)-1])
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			return f.run(c, func(set *machines.Set) error {
+			return f.run(c, func(set Set) error {
 				return set.Limit(c.Context(), int64(rate), args[:len(args)-1]...)
 			})
 		},

@@ -98,13 +98,13 @@ func (f *setFlags) setFlag() string {
 }
 
 // open opens the machine set selected by the flags.
-func (f *setFlags) open(c *cobra.Command) (*machines.Set, error) {
+func (f *setFlags) open(c *cobra.Command) (Set, error) {
 	return OpenSet(c, f.set, f.cacheDir)
 }
 
 // OpenSet opens a machine set for a command. Progress messages go to standard error, prefixed with the elapsed time.
-func OpenSet(c *cobra.Command, name, cacheDir string) (*machines.Set, error) {
-	return machines.Open(machines.Config{Name: name, CacheDir: cacheDir, Progress: progress(c.ErrOrStderr())})
+func OpenSet(c *cobra.Command, name, cacheDir string) (Set, error) {
+	return openSet(machines.Config{Name: name, CacheDir: cacheDir, Progress: progress(c.ErrOrStderr())})
 }
 
 func progress(w io.Writer) func(machine, message string) {
@@ -121,7 +121,7 @@ func progress(w io.Writer) func(machine, message string) {
 }
 
 // run opens the set of test machines and passes it to the callback. With JSON output, it then prints the machines.
-func (f *setFlags) run(c *cobra.Command, do func(*machines.Set) error) error {
+func (f *setFlags) run(c *cobra.Command, do func(Set) error) error {
 	set, err := f.open(c)
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (f *setFlags) run(c *cobra.Command, do func(*machines.Set) error) error {
 }
 
 // show prints the status of each test machine in a set.
-func (f *setFlags) show(c *cobra.Command, set *machines.Set) error {
+func (f *setFlags) show(c *cobra.Command, set Set) error {
 	list, err := set.List()
 	if err != nil {
 		return err

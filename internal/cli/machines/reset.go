@@ -1,10 +1,6 @@
 package machines
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
-)
+import "github.com/spf13/cobra"
 
 func newReset(f *setFlags) *cobra.Command {
 	c := &cobra.Command{
@@ -15,7 +11,7 @@ data on them is lost. They keep their names, addresses, hardware settings and SS
 IDs.`,
 		Example: "  kubewright machines reset m1\n  kubewright machines reset --all",
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Reset(c.Context(), names...) })
+			return f.run(c, func(set Set) error { return set.Reset(c.Context(), names...) })
 		},
 	}
 	namesOrAll(c)

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
 )
 
 func newRestart(f *setFlags) *cobra.Command {
@@ -16,7 +14,7 @@ func newRestart(f *setFlags) *cobra.Command {
 		Long:    `Equivalent to "kubewright machines stop" followed by "kubewright machines start".`,
 		Example: "  kubewright machines restart m1",
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Restart(c.Context(), patience, names...) })
+			return f.run(c, func(set Set) error { return set.Restart(c.Context(), patience, names...) })
 		},
 	}
 	patienceFlag(c, &patience)

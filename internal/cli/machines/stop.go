@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/kubewright/kubewright/internal/machines"
 )
 
 func newStop(f *setFlags) *cobra.Command {
@@ -16,7 +14,7 @@ func newStop(f *setFlags) *cobra.Command {
 		Long:    "Shuts machines down gracefully. A machine that takes longer than --patience is powered off.",
 		Example: "  kubewright machines stop m1\n  kubewright machines stop --all",
 		RunE: func(c *cobra.Command, names []string) error {
-			return f.run(c, func(set *machines.Set) error { return set.Stop(c.Context(), patience, names...) })
+			return f.run(c, func(set Set) error { return set.Stop(c.Context(), patience, names...) })
 		},
 	}
 	patienceFlag(c, &patience)

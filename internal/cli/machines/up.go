@@ -27,7 +27,7 @@ On first use, it builds a root file system from this computer's Debian package s
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Memory, o.Disk = int64(memory), int64(disk)
 			o.SetCPUs, o.SetMemory = c.Flags().Changed("cpus"), c.Flags().Changed("memory")
-			return f.run(c, func(set *machines.Set) error {
+			return f.run(c, func(set Set) error {
 				if err := set.Up(c.Context(), o); err != nil {
 					return err
 				}

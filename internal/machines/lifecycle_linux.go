@@ -15,16 +15,6 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// UpOptions describes the machines that Up creates.
-type UpOptions struct {
-	Count      int    // number of machines, 1 to 100, named NamePrefix1, NamePrefix2, …
-	NamePrefix string // start of the machine names: lower-case letters, digits and hyphens
-	Hardware          // resource limits of new machines
-	Debian     int    // Debian version of new machines; 0 means DefaultDebian
-	// SetCPUs and SetMemory apply the CPU and memory limits to existing machines too.
-	SetCPUs, SetMemory bool
-}
-
 const (
 	// readyTimeout is how long a machine may take to accept SSH connections. It takes 2 s on an idle computer.
 	readyTimeout = 90 * time.Second

@@ -30,9 +30,6 @@ var rootfsPackages = []string{
 	"sudo", "systemd", "systemd-sysv", "tzdata",
 }
 
-// DefaultDebian is the default Debian version of machines.
-const DefaultDebian = 12
-
 // releases maps the supported Debian versions to their code names.
 var releases = map[int]string{12: "bookworm", 13: "trixie"}
 

@@ -21,30 +21,6 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Default directories for sets and for the root file systems that machines are installed from.
-const (
-	DefaultStateDir = "/var/lib/kubewright-machines"
-	DefaultCacheDir = "/var/cache/kubewright"
-)
-
-// Config identifies a set of local test machines and its directories.
-type Config struct {
-	Name string // the set's name
-	// StateDir defaults to DefaultStateDir. Machines can run only from the default; other directories are for tests of
-	// the on-disk state.
-	StateDir string
-	CacheDir string // defaults to DefaultCacheDir
-	// Program is the kubewright binary that supervises and boots the machines. It defaults to this process's
-	// executable, so tests must set it.
-	Program string
-	// Packages lists Debian packages to install in addition to those of a minimal server. The list is not stored, so it
-	// must be given whenever machines are created or reset.
-	Packages []string
-	// Progress, if not nil, receives progress messages for a machine, or for the set if machine is "". It may be called
-	// concurrently.
-	Progress func(machine, message string)
-}
-
 // Set is a set of machines. It is safe for concurrent use by goroutines and processes; methods that change the set are
 // serialized.
 type Set struct {
@@ -117,6 +93,15 @@ func (s *Set) KnownHosts() string { return filepath.Join(s.dir(), "known_hosts")
 func (s *Set) IdentityFile() string { return filepath.Join(s.dir(), "id_ed25519") }
 
 func (s *Set) dir() string { return filepath.Join(s.config.StateDir, s.config.Name) }
+
+func (s *Set) machineDir(name string) string     { return filepath.Join(s.dir(), "machines", name) }
+func (s *Set) machineFile(name, f string) string { return filepath.Join(s.machineDir(name), f) }
+func (s *Set) diskFile(name string) string       { return s.machineFile(name, "disk.img") }
+func (s *Set) consoleFile(name string) string    { return s.machineFile(name, "console.log") }
+func (s *Set) cgroup(name string) (cgroup, error) {
+	trees, err := cgroupHierarchies()
+	return cgroup{trees, filepath.Join("kubewright", s.config.Name, name)}, err
+}
 
 // The first files that are created in a set's directory.
 const (
