@@ -2,6 +2,9 @@ package facts
 
 import "net/netip"
 
+// RenewalFile holds a host's settings for certificate renewal.
+const RenewalFile = "/var/lib/kubewright/renewal.json"
+
 // Signer is the part of a control plane node's renewal settings that is based on facts reported by other hosts. It
 // substitutes for these facts while a host is unreachable.
 type Signer struct {

@@ -30,7 +30,7 @@ func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, 
 	c := exec.CommandContext(ctx, filepath.Join(programDir, name), args...)
 	c.Dir, c.Stdout, c.Stderr = dir, output, output
 	c.Env = []string{"PATH=" + programDir + ":/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + dir}
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	c.SysProcAttr = childAttributes()
 	return c, output
 }
 

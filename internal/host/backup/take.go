@@ -287,7 +287,7 @@ func checkDiskSpace(dir string, needed int64, what string) error {
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return err
 	}
-	if free := int64(fs.Bavail) * fs.Bsize; free < needed {
+	if free := int64(fs.Bavail) * int64(fs.Bsize); free < needed {
 		return fmt.Errorf(
 			"not enough disk space: %s needs up to %s in %s, but only %s is free; free up space, keep fewer "+
 				"backups (backup.retention) or use another directory (backup.directory)", what, units.BytesSize(float64(needed)), dir,

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
@@ -19,11 +20,11 @@ func TestSignerFacts(t *testing.T) {
 		`{"sources": {"e": ["10.0.0.4", "damaged"]}}`: "{map[] map[]}",
 	} {
 		env := hosttest.New("m", nil).Env(nil)
-		if err := env.Files.Write(RenewalFile, resource.Attributes{Mode: 0o600}, strings.NewReader(text)); err != nil {
+		if err := env.Files.Write(facts.RenewalFile, resource.Attributes{Mode: 0o600}, strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
 		f, err := Facts(t.Context(), env) // some other facts are unavailable on a fake machine
-		if got := fmt.Sprint(f.Signer); got != want || strings.Contains(fmt.Sprint(err), RenewalFile) {
+		if got := fmt.Sprint(f.Signer); got != want || strings.Contains(fmt.Sprint(err), facts.RenewalFile) {
 			t.Errorf("%s: %s, %v; want %s", text, got, err, want)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
-	"github.com/kubewright/kubewright/internal/host/gather"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // SettingsPath is the file on a host that holds its Settings.
-const SettingsPath = gather.RenewalFile
+const SettingsPath = facts.RenewalFile
 
 // Settings is the certificate renewal configuration of a host. It contains no secrets.
 type Settings struct {

@@ -4,43 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
-
-// Target is an endpoint to probe: a TCP port, or a DNS server over UDP.
-type Target struct {
-	At netip.AddrPort `json:"at"`
-	// Name is the name to query a DNS server for: "kubernetes.default.svc.cluster.local.". It is empty for a TCP
-	// target.
-	Name string `json:"name,omitempty"`
-	// IPv6 selects an AAAA query, regardless of the DNS server's own address family.
-	IPv6 bool `json:"ipv6,omitempty"`
-}
-
-// Obstacle is the reason why a target was not reached.
-type Obstacle string
-
-// The possible obstacles.
-const (
-	NoAnswer Obstacle = "no-answer" // packets are dropped, or the target does not exist
-	Rejected Obstacle = "rejected"  // rejected by a firewall, or by a Service without endpoints
-	NoRoute  Obstacle = "no-route"
-	NoName   Obstacle = "no-name" // the DNS server responds, but without an address
-)
-
-// Reached is the result of probing a target.
-type Reached struct {
-	Target
-	// Obstacle is empty if the target was reached.
-	Obstacle Obstacle `json:"obstacle,omitempty"`
-	// Why describes the obstacle for users.
-	Why string `json:"why,omitempty"`
-}
 
 // attemptTimeouts holds the timeout of each attempt. Each attempt uses a new socket, so that they do not all go to the
 // same dead Service endpoint.

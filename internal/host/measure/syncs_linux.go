@@ -13,20 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Syncs describes a disk's fdatasync latency.
-type Syncs struct {
-	// Dir is the measured directory: the requested one, or its nearest existing ancestor.
-	Dir string `json:"dir"`
-	// Size is the size of the file system in bytes.
-	Size uint64 `json:"size"`
-	// Count is the number of writes.
-	Count int `json:"count"`
-	// P50, P99 and Most are the median, the 99th percentile and the maximum of the latency.
-	P50  time.Duration `json:"p50"`
-	P99  time.Duration `json:"p99"`
-	Most time.Duration `json:"most"`
-}
-
 // The write pattern of etcd's write-ahead log, as in the fio benchmark in etcd's documentation ("How to benchmark disk
 // performance with fio", op-guide of v3.6: --bs=2300 --size=22m --fdatasync=1).
 const (

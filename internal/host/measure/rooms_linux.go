@@ -8,20 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Room describes the disk space of a file system.
-type Room struct {
-	// Dir is the requested directory.
-	Dir string `json:"dir"`
-	// Size and Free are in bytes. Free is the space available to non-root users.
-	Size uint64 `json:"size"`
-	Free uint64 `json:"free"`
-	// Files is the number of inodes, or 0 if there is no limit. FreeFiles is the number of free inodes.
-	Files     uint64 `json:"files,omitempty"`
-	FreeFiles uint64 `json:"freeFiles,omitempty"`
-	// ReadOnly is true if the file system is mounted read-only.
-	ReadOnly bool `json:"readOnly,omitempty"`
-}
-
 // Rooms returns the disk space of the file systems that contain dirs. It skips missing directories, and lists each file
 // system once, under its first directory.
 func Rooms(dirs ...string) ([]Room, error) {

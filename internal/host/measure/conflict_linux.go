@@ -15,15 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conflict is the result of checking whether another machine uses one of this machine's addresses.
-type Conflict struct {
-	Address netip.Addr `json:"address"`
-	// Hardware is the MAC address of the other machine. It is empty if there is no conflict.
-	Hardware string `json:"hardware,omitempty"`
-	// Why explains why the check failed, if it did.
-	Why string `json:"why,omitempty"`
-}
-
 // Conflicts sends ARP probes (RFC 5227) for this machine's addresses and waits for replies for the given time. It skips
 // IPv6 addresses, for which the kernel detects duplicates itself, and addresses outside this machine's networks.
 func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {

@@ -21,26 +21,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Path describes the network path to an address.
-type Path struct {
-	To netip.Addr `json:"to"`
-	// Answers is true if the address replies to small ICMP echo requests. If it does not, perhaps because of a
-	// firewall, the latency and the path MTU are unknown.
-	Answers bool `json:"answers"`
-	// Took is the round-trip time of the first answered request.
-	Took time.Duration `json:"took,omitempty"`
-	// Sends is the MTU of the outgoing interface. Carries is the path MTU: the largest packet that makes the round trip
-	// unfragmented. Both are in bytes.
-	Sends   int `json:"sends,omitempty"`
-	Carries int `json:"carries,omitempty"`
-	// Told is true if Path MTU discovery works, so that the kernel does not send oversized packets.
-	Told bool `json:"told,omitempty"`
-	// NoRoute is true if there is no route to the address.
-	NoRoute bool `json:"noRoute,omitempty"`
-	// Why explains why the measurement failed, if it did.
-	Why string `json:"why,omitempty"`
-}
-
 // Paths measures the paths to several addresses concurrently.
 func Paths(ctx context.Context, to []netip.Addr) []Path {
 	list := make([]Path, len(to))
