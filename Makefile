@@ -38,18 +38,28 @@ help: ## list the targets
 BIN = bin
 GOBUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w"
 
-.PHONY: build
-build: agent ## build bin/kubewright, with the agent embedded
-	$(GOBUILD) -tags=embedagent -o $(BIN)/kubewright ./cmd/kubewright
+# The architectures of the hosts that the program can manage. It embeds one agent for each.
+AGENTS ?= $(shell $(GO) env GOARCH)
+AGENT_DIR = bin/agents
+# The overlay names the agents to embed. Each list has its own, so that concurrent builds do not affect each other.
+OVERLAY = $(AGENT_DIR)/overlay-$(shell echo $(AGENTS) | tr ' ' -).json
+TAGS =
+PROGRAM = kubewright
 
-.PHONY: agent
-agent:
-	$(GOBUILD) -o cmd/kubewright/embedded/agent.bin ./cmd/kubewright-agent
+.PHONY: build
+build: agents ## build bin/kubewright, with the agent for this architecture embedded, or with AGENTS="amd64 arm64"
+	$(GOBUILD) $(TAGS) -overlay=$(OVERLAY) -o $(BIN)/$(PROGRAM) ./cmd/kubewright
+
+.PHONY: agents
+agents:
+	for arch in $(AGENTS); do \
+		GOOS=linux GOARCH=$$arch $(GOBUILD) $(TAGS) -o $(AGENT_DIR)/linux-$$arch ./cmd/kubewright-agent || exit; \
+	done
+	GOOS= GOARCH= $(GOENV) $(GO) run ./tools/embedagents $(OVERLAY) $(AGENTS:%=$(AGENT_DIR)/linux-%)
 
 .PHONY: build-quick
 build-quick: ## build bin/kubewright-quick, which has shorter waits and is for tests only
-	$(GOBUILD) -tags=quick -o cmd/kubewright/embedded/agent-quick.bin ./cmd/kubewright-agent
-	$(GOBUILD) -tags=quick,embedagent -o $(BIN)/kubewright-quick ./cmd/kubewright
+	$(MAKE) build TAGS=-tags=quick AGENT_DIR=bin/agents/quick PROGRAM=kubewright-quick
 
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin

@@ -15,5 +15,5 @@ func main() {
 	if command.Handles(os.Args) {
 		os.Exit(command.Main(os.Args))
 	}
-	os.Exit(cli.Main(os.Args[1:], all.Standard, embedded.Agent()))
+	os.Exit(cli.Main(os.Args[1:], all.Standard, embedded.Agents()))
 }

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"io"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,7 +37,15 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 				return err
 			}
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
-			o.Agent = deps.agent
+			binary, err := deps.agents.For("linux/" + runtime.GOARCH)
+			if err != nil {
+				return err
+			}
+			content, err := io.ReadAll(binary.Reader())
+			if err != nil {
+				return err
+			}
+			o.Agent = string(content)
 			line, start := report.NewStatusLine(c.ErrOrStderr()), time.Now()
 			o.Status = report.PullProgress(line)
 			result, err := pull.Pull(c.Context(), store, o)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
+	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/machines"
 )
@@ -38,9 +40,9 @@ func (e failedError) Unwrap() error { return e.error }
 type Components func(b *bundle.Bundle) all.Components
 
 // Main runs the command line and returns the exit code. The first interrupt stops the command gracefully, and a second
-// one stops it immediately. The components argument is all.Standard, except in tests. The agent argument is the content
-// of the executable to run on hosts; if it is empty, the running program is uploaded instead.
-func Main(args []string, components Components, agent string) int {
+// one stops it immediately. The components argument is all.Standard, except in tests. The agents argument holds the
+// packed agents to run on hosts; if it has none, the running program is uploaded instead.
+func Main(args []string, components Components, agents fs.FS) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
@@ -53,7 +55,7 @@ func Main(args []string, components Components, agent string) int {
 		return exitFailed
 	}
 
-	root := newRoot(dependencies{components: components, agent: agent})
+	root := newRoot(dependencies{components: components, agents: agent.EmbeddedBinaries(agents)})
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {

@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 func TestExitCodes(t *testing.T) {
@@ -18,7 +19,7 @@ func TestExitCodes(t *testing.T) {
 		"machines limit m1 fast":      exitUsage,
 		"machines list --output":      exitUsage,
 	} {
-		if got := Main(strings.Fields(args), nil, ""); got != want {
+		if got := Main(strings.Fields(args), nil, fstest.MapFS{}); got != want {
 			t.Errorf("kubewright %s exits with %d, want %d", args, got, want)
 		}
 	}

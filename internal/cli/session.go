@@ -148,11 +148,6 @@ func (w *clusterSession) record(warnings io.Writer) error {
 // connect returns the function that connects to a host's agent, for the cluster file in dir. The session closes the
 // resources that the function needs.
 func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) (fleet.Connect, error) {
-	binary, err := f.deps.openAgent()
-	if err != nil {
-		return nil, err
-	}
-	w.close = append(w.close, func() { _ = binary.Close() })
 	prompter := prompt.New(consoleOf(c), w.view)
 	dialer, err := prompter.Dialer(c.Context(), dir, f.acceptNewHostKeys,
 		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
@@ -163,7 +158,7 @@ func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) 
 	if f.deps.connect != nil {
 		return f.deps.connect, nil
 	}
-	return fleet.OverSSH(dialer, binary, prompter.Sudo(f.sudoCommand)), nil
+	return fleet.OverSSH(dialer, f.deps.agents, prompter.Sudo(f.sudoCommand)), nil
 }
 
 // lockHolder describes this run to other runs that find a host locked.

@@ -368,7 +368,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	}
 	defer func() { _ = journal.Close() }()
 	s, err := engine.Open(ctx, engine.Options{
-		Cluster: c, Connect: fleet.OverSSH(dialer, binary, nil),
+		Cluster: c, Connect: fleet.OverSSH(dialer, agent.BinariesOf(binary), nil),
 		Blobs:  blobsOf{store},
 		Events: func(v event.Event) { journal.Record(v); view.Event(v) },
 		Holder: agent.Holder{Run: id, Who: "somebody", From: "here", Since: time.Now(), Doing: doing},

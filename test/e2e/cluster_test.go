@@ -54,7 +54,7 @@ func (o operator) trustKeys(t testing.TB) {
 func (o operator) hostsOnly(t testing.TB) operator {
 	t.Helper()
 	buildAgent(t)
-	o.program = buildProgram(t, "./hosts", "embedagent")
+	o.program = buildProgram(t, "./hosts", "-overlay="+agentOverlay)
 	return o
 }
 

@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,13 +79,16 @@ func buildQuick(t testing.TB) string {
 	return filepath.Join(dir, "kubewright-quick")
 }
 
-// agentFile is the agent that the tag "embedagent" embeds.
-const agentFile = "../../cmd/kubewright/embedded/agent.bin"
+// The agent that "make build" embeds, and the overlay with which go build embeds it.
+const (
+	agentFile    = "../../bin/agents/linux-" + runtime.GOARCH
+	agentOverlay = "../../bin/agents/overlay-" + runtime.GOARCH + ".json"
+)
 
-// buildAgent builds agentFile, and returns its absolute path.
+// buildAgent builds agentFile and agentOverlay, and returns the absolute path of agentFile.
 func buildAgent(t testing.TB) string {
 	t.Helper()
-	if err := runMake("agent"); err != nil {
+	if err := runMake("agents"); err != nil {
 		t.Fatal(err)
 	}
 	path, err := filepath.Abs(agentFile)
@@ -93,12 +98,12 @@ func buildAgent(t testing.TB) string {
 	return path
 }
 
-// buildProgram builds a Go main package with build tags, and returns the path of the program.
-func buildProgram(t testing.TB, pkg string, tags ...string) string {
+// buildProgram builds a Go main package with additional build flags, and returns the path of the program.
+func buildProgram(t testing.TB, pkg string, flags ...string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o", program,
-		pkg)
+	build := exec.Command("go",
+		slices.Concat([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", program}, flags, []string{pkg})...)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", pkg, err, out)

@@ -78,7 +78,7 @@ func (l *launcher) launch(user, password string) launched {
 	var r launched
 	start := time.Now()
 	r.stream, r.err = agent.Launch(l.t.Context(), c, agent.LaunchOptions{
-		Host: l.machine, Binary: l.binary, Patience: 5 * time.Second,
+		Host: l.machine, Binaries: agent.BinariesOf(l.binary), Patience: 5 * time.Second,
 		Progress:     func(m string) { r.progress = append(r.progress, m) },
 		SudoPassword: func(context.Context, string) ([]byte, error) { r.asked++; return []byte(password), nil },
 	})
@@ -378,7 +378,8 @@ func TestLaunch(t *testing.T) {
 			f.machines(t, "limit", l.machine, slow)
 			done := make(chan error, 1)
 			go func() {
-				_, err := agent.Launch(t.Context(), c, agent.LaunchOptions{Host: l.machine, Binary: l.binary})
+				_, err := agent.Launch(t.Context(), c, 
+					agent.LaunchOptions{Host: l.machine, Binaries: agent.BinariesOf(l.binary)})
 				done <- err
 			}()
 			wait(t, "the upload to begin", func(context.Context) error {

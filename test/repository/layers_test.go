@@ -26,7 +26,7 @@ var layers = []string{
 	"host/server",
 	"host/gather",
 	"host/lock host/owned",
-	"client/agent/protocol cluster/clustertest inspect/inspecttest",
+	"client/agent/packed client/agent/protocol cluster/clustertest inspect/inspecttest",
 	"engine/plan",
 	"resource/kinds resource/local",
 	"resource/container/*",

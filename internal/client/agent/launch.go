@@ -17,7 +17,7 @@ import (
 // LaunchOptions configures how an agent is started.
 type LaunchOptions struct {
 	Host   string  // host name for messages
-	Binary *Binary // the binary to run on the host
+	Binaries *Binaries // the agents, of which the one for the host's platform runs
 	// SudoPassword is called at most once per start, if sudo asks for the login user's password. A nil function or an
 	// empty result means that there is no password. The bytes are zeroed after use.
 	SudoPassword func(ctx context.Context, host string) ([]byte, error)
@@ -64,11 +64,11 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 // start uploads the binary and runs it in a single session, so that the upload exists only while the agent runs.
 func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*Stream, error) {
 	token := newToken()
-	content, size, err := o.Binary.content(host.gzip)
+	content, size, err := host.binary.content(host.gzip)
 	if err != nil {
 		return nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: err}
 	}
-	v, err := converse(ctx, c, startCommand(o.Binary, host, token, size), token, o)
+	v, err := converse(ctx, c, startCommand(host.binary, host, token, size), token, o)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ type Reason string
 // The reasons. Their values appear in error messages.
 const (
 	NoShell       Reason = "no shell"          // the user's login shell does not run commands
-	WrongPlatform Reason = "wrong platform"    // the binary is for another OS or architecture
+	WrongPlatform Reason = "wrong platform"    // there is no agent for the host's OS and architecture
 	NoSudo        Reason = "no sudo"           // sudo is missing or broken
 	NotSudoer     Reason = "not a sudoer"      // the user may not become root with sudo
 	NoPassword    Reason = "password required" // sudo needs a password, and none was given
@@ -240,7 +240,7 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	switch {
 	case full && up != none && up != uploaded:
 		return v.launchError(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
-			megabytes(v.o.Binary.Size), all), "Free up disk space on the host")
+			megabytes(host.binary.Size), all), "Free up disk space on the host")
 	case up == cut:
 		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
 			"Try again; if it happens again, check the host's disk")

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
 )
 
-// Binary is the executable that runs as the agent. It is opened once per run and shared by all hosts.
+// Binary is the executable that runs as the agent. It is opened once per run and shared by all hosts of its
+// platform.
 type Binary struct {
 	Digest   string // SHA-256, hexadecimal
 	Size     int64  // bytes
@@ -50,15 +50,6 @@ func OpenBinary(path string) (*Binary, error) {
 	return b, nil
 }
 
-// NewBinary returns the executable with the given content.
-func NewBinary(content string) (*Binary, error) {
-	b := &Binary{file: strings.NewReader(content), close: func() error { return nil }}
-	if err := b.read(); err != nil {
-		return nil, fmt.Errorf("reading the embedded agent binary: %w", err)
-	}
-	return b, nil
-}
-
 func (b *Binary) read() error {
 	e, err := elf.NewFile(b.file)
 	if err != nil {
@@ -83,14 +74,14 @@ func (b *Binary) read() error {
 // Close closes the file, if there is one.
 func (b *Binary) Close() error { return b.close() }
 
-// spaceNeeded returns the disk space that the binary needs on a host, in bytes and with a margin.
-func (b *Binary) spaceNeeded() int64 { return b.Size + 1<<20 }
+// Reader returns a new reader of the executable.
+func (b *Binary) Reader() *io.SectionReader { return io.NewSectionReader(b.file, 0, b.Size) }
 
 // content returns the data to upload and its size. The compressed form is created on first use and reused for all
 // hosts.
 func (b *Binary) content(compressed bool) (io.Reader, int64, error) {
 	if !compressed {
-		return io.NewSectionReader(b.file, 0, b.Size), b.Size, nil
+		return b.Reader(), b.Size, nil
 	}
 	b.once.Do(func() {
 		var gz bytes.Buffer
@@ -99,7 +90,7 @@ func (b *Binary) content(compressed bool) (io.Reader, int64, error) {
 		if w, b.err = gzip.NewWriterLevel(&gz, 2); b.err != nil {
 			return
 		}
-		if _, b.err = io.Copy(w, io.NewSectionReader(b.file, 0, b.Size)); b.err == nil {
+		if _, b.err = io.Copy(w, b.Reader()); b.err == nil {
 			b.err = w.Close()
 		}
 		b.gz = gz.Bytes()

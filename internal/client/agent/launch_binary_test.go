@@ -28,24 +28,6 @@ func TestBinary(t *testing.T) {
 	}
 }
 
-func TestEmbeddedBinary(t *testing.T) {
-	content, err := os.ReadFile("/bin/sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := NewBinary(string(content))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if sum := sha256.Sum256(content); b.Digest != hex.EncodeToString(sum[:]) {
-		t.Errorf("Digest = %s, want %x", b.Digest, sum)
-	}
-	checkBinary(t, b)
-	if _, err := NewBinary("#!/bin/sh\n"); err == nil {
-		t.Error("NewBinary accepts a script")
-	}
-}
-
 // checkBinary checks that the uploads of b match its size and digest, and closes it.
 func checkBinary(t *testing.T, b *Binary) {
 	t.Helper()

@@ -17,6 +17,9 @@ import (
 //go:embed launch_probe.sh
 var probeScript string
 
+// spaceMargin is the free space that a host needs in addition to the size of the binary, in bytes.
+const spaceMargin = 1 << 20
+
 // probed holds the information about a host that is needed to start an agent on it.
 type probed struct {
 	uid     int
@@ -26,6 +29,8 @@ type probed struct {
 	gzip    bool
 	dir     string // directory for the upload
 	refused []refusedDir
+
+	binary *Binary // the agent to upload; nil if the cached binary was started
 }
 
 // refusedDir is a directory that cannot take the upload.
@@ -38,6 +43,19 @@ type refusedDir struct {
 // because this is the path that most runs wait for. If no binary is cached, it returns no stream and reports where one
 // can be uploaded. If reupload is true, it ignores a cached binary.
 func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (probed, *Stream, error) {
+	candidates, err := o.Binaries.list()
+	if err != nil {
+		return probed{}, nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: err}
+	}
+	// The platform is not known yet, so the script looks for every agent, and for enough space for the largest.
+	var cached []string
+	need := int64(0)
+	for _, each := range candidates {
+		need = max(need, each.Size+spaceMargin)
+		if !reupload {
+			cached = append(cached, fmt.Sprintf("%s:%d", each.Digest, each.Size))
+		}
+	}
 	// The script is sent on standard input, because login shells differ in how they quote multiple lines.
 	token := newToken()
 	v, err := converse(ctx, c, "/bin/sh -s "+protocol.UploadPrefix, token, o)
@@ -45,12 +63,8 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 		return probed{}, nil, err
 	}
 	v.prompt = promptFor(token)
-	digest := o.Binary.Digest
-	if reupload {
-		digest = "none"
-	}
-	v.send(fmt.Sprintf("t=%s home=%s digest=%s size=%d need=%d self=%s\n%s", token, o.home, digest, o.Binary.Size,
-		o.Binary.spaceNeeded(), o.self, probeScript))
+	v.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s", token, o.home, strings.Join(cached, " "), need,
+		o.self, probeScript))
 	lines, stream, err := v.listen(ctx)
 	if stream != nil {
 		return probed{}, stream, nil
@@ -68,7 +82,13 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	case parseErr != nil:
 		return f, nil, v.launchError(NoShell, fmt.Errorf("probing the host: %w%s", parseErr, v.outputSuffix()), "")
 	}
-	return f, nil, f.check(v)
+	if f.binary, err = o.Binaries.For(parsePlatform(f.system)); err != nil {
+		if _, missing := errors.AsType[*MissingBinaryError](err); missing {
+			return f, nil, v.launchError(WrongPlatform, fmt.Errorf("the host is %s, but %w", f.system, err), "")
+		}
+		return f, nil, v.launchError(NotStarted, err, "")
+	}
+	return f, nil, f.check(v, need)
 }
 
 // listen returns the lines that the probe script reported, or the stream to the agent if the script started one. It
@@ -102,13 +122,8 @@ func (v *conversation) listen(ctx context.Context) (lines []string, agent *Strea
 	}
 }
 
-// check returns an error if an agent cannot run on the probed host.
-func (f probed) check(v *conversation) error {
-	b := v.o.Binary
-	if got := parsePlatform(f.system); got != b.Platform {
-		return v.launchError(WrongPlatform, fmt.Errorf("the host is %s, but this binary is for %s", f.system, b.Platform),
-			"Run the Kubewright binary for the host's platform, from a workstation of that platform")
-	}
+// check returns an error if an agent cannot run on the probed host. The probe looked for need bytes of free space.
+func (f probed) check(v *conversation, need int64) error {
 	if f.uid != 0 && !f.sudo {
 		return v.launchError(NoSudo, errors.New("the user is not root, and sudo is not installed"),
 			"Install sudo on the host, or log in as root")
@@ -136,7 +151,7 @@ func (f probed) check(v *conversation) error {
 	all := strings.Join(why, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
 		return v.launchError(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
-			megabytes(b.spaceNeeded()), all),
+			megabytes(need), all),
 			"Free up disk space in one of these directories")
 	}
 	return v.launchError(NoExec, fmt.Errorf("no directory allows executing the agent: %s", all),

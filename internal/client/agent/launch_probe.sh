@@ -1,8 +1,8 @@
 # This POSIX shell script starts the agent if its binary is cached on the host, and otherwise reports what is
 # needed to upload it. It prints one fact per line, prefixed with a token, so that other output is not mistaken
-# for a fact. The caller sets t (the token), home, digest, size (of the binary, in bytes), need (free bytes
-# required to unpack it) and self (this process's status file, see proc(5)). The argument is the name prefix of
-# upload directories.
+# for a fact. The caller sets t (the token), home, agents (DIGEST:BYTES of the binary for each platform), need (free
+# bytes required to unpack one) and self (this process's status file, see proc(5)). The argument is the name prefix
+# of upload directories.
 #
 # If the binary is cached, stat is the only other program that runs. Starting programs is the main cost here.
 scratch=$1
@@ -61,11 +61,15 @@ main() {
 		done
 	done
 
-	if [ -x "$home/$digest" ] && { [ "$uid" = 0 ] || [ "$sudo" ]; } && trusted; then
-		say runs
-		[ "$uid" = 0 ] && exec "$home/$digest" agent "$t"
-		exec sudo -S -p "kubewright-$t-password:" -- "$home/$digest" agent "$t"
-	fi
+	# An agent caches only itself, so a cached binary is for this host's platform.
+	for agent in $agents; do
+		digest=${agent%:*} size=${agent#*:}
+		if [ -x "$home/$digest" ] && { [ "$uid" = 0 ] || [ "$sudo" ]; } && trusted; then
+			say runs
+			[ "$uid" = 0 ] && exec "$home/$digest" agent "$t"
+			exec sudo -S -p "kubewright-$t-password:" -- "$home/$digest" agent "$t"
+		fi
+	done
 
 	umask 077
 	command -v gzip >/dev/null 2>&1 && say gzip

@@ -108,7 +108,8 @@ func TestLaunchInPlace(t *testing.T) {
 				}
 			}
 			h.checkEcho(Launch(t.Context(), h.c, LaunchOptions{
-				Host: "h", Binary: b, Patience: 2 * time.Second, SudoPassword: h.secret, home: home, self: self,
+				Host: "h", Patience: 2 * time.Second, SudoPassword: h.secret, home: home, self: self,
+				Binaries: BinariesOf(&Binary{Platform: "linux/other", Digest: strings.Repeat("0", 64), Size: 1}, b),
 			}))
 			if _, err := os.Stat(filepath.Join(h.dir, "asked")); err == nil {
 				t.Error("the script ran id instead of reading the status file")

@@ -214,7 +214,7 @@ func (h *host) program(content string) *Binary {
 func (h *host) launch(b *Binary, password []byte) (*Stream, error) {
 	h.t.Helper()
 	return Launch(h.t.Context(), h.c, LaunchOptions{
-		Host: "h", Binary: b, Patience: h.patience, self: noSelf,
+		Host: "h", Binaries: BinariesOf(b), Patience: h.patience, self: noSelf,
 		SudoPassword: func(context.Context, string) ([]byte, error) { return password, nil },
 	})
 }
@@ -448,7 +448,7 @@ func TestLaunchEndsWithItsContext(t *testing.T) {
 		cancel()
 	})
 	start := time.Now()
-	if _, err := Launch(ctx, h.c, LaunchOptions{Host: "h", Binary: b, self: noSelf}); !errors.Is(err,
+	if _, err := Launch(ctx, h.c, LaunchOptions{Host: "h", Binaries: BinariesOf(b), self: noSelf}); !errors.Is(err,
 		context.Canceled) || time.Since(start) > 4*time.Second {
 		t.Errorf("after %s: %v", time.Since(start), err)
 	}

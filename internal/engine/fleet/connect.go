@@ -18,8 +18,8 @@ func SSHTarget(h v1alpha1.Host) ssh.Target {
 
 // OverSSH returns a Connect that dials a host over SSH and starts the agent there. It calls password if sudo needs one;
 // see agent.LaunchOptions.
-func OverSSH(d *ssh.Dialer, binary *agent.Binary, password func(ctx context.Context, host string) ([]byte,
-	error)) Connect {
+func OverSSH(d *ssh.Dialer, agents *agent.Binaries,
+	password func(ctx context.Context, host string) ([]byte, error)) Connect {
 	return func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
 		progress("connecting")
 		c, err := d.Dial(ctx, SSHTarget(h))
@@ -27,7 +27,7 @@ func OverSSH(d *ssh.Dialer, binary *agent.Binary, password func(ctx context.Cont
 			return nil, err
 		}
 		progress("starting the agent")
-		s, err := agent.Launch(ctx, c, agent.LaunchOptions{Host: h.Name, Binary: binary, SudoPassword: password,
+		s, err := agent.Launch(ctx, c, agent.LaunchOptions{Host: h.Name, Binaries: agents, SudoPassword: password,
 			Progress: progress})
 		if err != nil {
 			c.Close()

@@ -16,5 +16,5 @@ func main() {
 	if command.Handles(os.Args) {
 		os.Exit(command.Main(os.Args))
 	}
-	os.Exit(cli.Main(os.Args[1:], all.Hosts, embedded.Agent()))
+	os.Exit(cli.Main(os.Args[1:], all.Hosts, embedded.Agents()))
 }

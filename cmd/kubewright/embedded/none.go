@@ -1,5 +1,0 @@
-//go:build !embedagent
-
-package embedded
-
-const agent = ""
