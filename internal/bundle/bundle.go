@@ -25,6 +25,7 @@ type Bundle struct {
 	Optional []string `json:"optional,omitempty"`
 
 	descriptor v1.Descriptor
+	store      string // directory of the store, or "" for the default store
 }
 
 // Name returns the display name of the bundle: its Kubernetes version and platform.
@@ -90,7 +91,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
-		Optional: optionalComponents(index.Annotations),
+		Optional: optionalComponents(index.Annotations), store: s.Request().Store,
 	}
 	if err := checkPrintable(b.Optional...); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,22 +18,23 @@ import (
 
 // NotFoundError reports that the store does not contain the requested bundle.
 type NotFoundError struct {
-	Kubernetes, Platform, Dir string
-	Held                      []string // names of the bundles in the store
+	// Request describes the missing bundle. Callers that know the cluster add its optional components.
+	Request Request
+	Dir     string
+	Held    []string // names of the bundles in the store
 }
 
 func (e NotFoundError) Error() string {
-	what := "a bundle for Kubernetes " + e.Kubernetes
-	if e.Platform != "" {
-		what += " on " + e.Platform
+	what := "a bundle for Kubernetes " + cmp.Or(e.Request.Kubernetes, "of any version")
+	if e.Request.Platform != "" {
+		what += " on " + e.Request.Platform
 	}
 	held := "it is empty"
 	if len(e.Held) > 0 {
 		held = "it contains " + strings.Join(e.Held, ", ")
 	}
-	return fmt.Sprintf(
-		"the store %s does not contain %s (%s); get it with \"kubewright bundle pull\", \"kubewright bundle "+
-			"build\" or \"kubewright bundle import\"", e.Dir, what, held)
+	return fmt.Sprintf("the store %s does not contain %s (%s); get it with %s, or import it", e.Dir, what, held,
+		e.Request)
 }
 
 // List returns the bundles in the store, newest Kubernetes version first. If some bundles are unreadable, it returns
@@ -95,7 +97,8 @@ func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]st
 
 func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.Descriptor, error) {
 	var found []v1.Descriptor
-	notFound := NotFoundError{Kubernetes: kubernetes, Platform: platform, Dir: s.dir}
+	notFound := NotFoundError{Request: s.Request(), Dir: s.dir}
+	notFound.Request.Kubernetes, notFound.Request.Platform = kubernetes, platform
 	for _, d := range bundlesOf(index) {
 		v, p := d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]
 		notFound.Held = append(notFound.Held, v+" for "+p)

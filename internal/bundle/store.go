@@ -26,6 +26,18 @@ type Store struct {
 	Notice func(message string)
 }
 
+// DefaultDir returns the default bundle store directory, following the XDG Base Directory Specification.
+func DefaultDir() string {
+	data := os.Getenv("XDG_DATA_HOME")
+	if home, err := os.UserHomeDir(); data == "" && err == nil {
+		data = filepath.Join(home, ".local", "share")
+	}
+	if data == "" {
+		data = "/var/lib"
+	}
+	return filepath.Join(data, "kubewright", "bundles")
+}
+
 // Open returns the store in dir. The directory need not exist; it is created on the first write.
 func Open(dir string) (*Store, error) {
 	abs, err := filepath.Abs(dir)

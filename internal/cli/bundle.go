@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,7 +43,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 		},
 	}
 	p := c.PersistentFlags()
-	p.StringVar(&f.store, "store", defaultStore(), "bundle store directory")
+	p.StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newBundlePush(deps, f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
@@ -53,21 +51,9 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 	return c
 }
 
-// defaultStore returns the default bundle store directory, following the XDG Base Directory Specification.
-func defaultStore() string {
-	data := os.Getenv("XDG_DATA_HOME")
-	if home, err := os.UserHomeDir(); data == "" && err == nil {
-		data = filepath.Join(home, ".local", "share")
-	}
-	if data == "" {
-		data = "/var/lib"
-	}
-	return filepath.Join(data, "kubewright", "bundles")
-}
-
 // storeFlag returns the --store argument to append to a suggested command, or "" for the default store.
 func (f *bundleFlags) storeFlag() string {
-	if f.store == defaultStore() {
+	if f.store == bundle.DefaultDir() {
 		return ""
 	}
 	return " --store " + f.store
@@ -98,7 +84,7 @@ func withVersionPrefix(s string) string {
 // newestKubernetes returns the Kubernetes version for a new cluster: the version of the newest bundle, or else the
 // newest version that can be built, or else "". It ignores store errors, which the commands that need the store report.
 func newestKubernetes(ctx context.Context) string {
-	if store, err := bundle.Open(defaultStore()); err == nil {
+	if store, err := bundle.Open(bundle.DefaultDir()); err == nil {
 		if list, _ := store.List(ctx); len(list) > 0 {
 			return list[0].Kubernetes
 		}

@@ -54,5 +54,7 @@ func findBundle(ctx context.Context, store *bundle.Store, args []string, platfor
 			return store.Find(ctx, b.Kubernetes, platform)
 		}
 	}
-	return nil, bundle.NotFoundError{Kubernetes: "of any version", Platform: platform, Dir: store.Dir()}
+	missing := bundle.NotFoundError{Request: store.Request(), Dir: store.Dir()}
+	missing.Request.Platform = platform
+	return nil, missing
 }

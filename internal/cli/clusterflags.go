@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -36,7 +37,7 @@ type clusterFlags struct {
 func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
-	c.Flags().StringVar(&f.store, "store", defaultStore(), "bundle store directory")
+	c.Flags().StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
 	f.addOutput(c, shorthand)
 	f.addHosts(c)
 }

@@ -116,7 +116,7 @@ func versionChoices(c *cobra.Command) []string {
 		}
 		return list
 	}
-	dir := defaultStore()
+	dir := bundle.DefaultDir()
 	if f := c.Flag("store"); f != nil {
 		dir = f.Value.String()
 	}

@@ -79,7 +79,7 @@ func TestInitSaysTheVersion(t *testing.T) {
 // addEmptyBundles adds empty bundles to the default store.
 func addEmptyBundles(t *testing.T, versions ...string) {
 	t.Helper()
-	s, err := bundle.Open(defaultStore())
+	s, err := bundle.Open(bundle.DefaultDir())
 	if err != nil {
 		t.Fatal(err)
 	}
