@@ -72,6 +72,7 @@ func onlyStoreFiles(entries []os.DirEntry) bool {
 		switch e.Name() {
 		case "blobs", "unfinished", "builds", layoutFile, indexFile, lockFile, indexLockFile:
 		case "lost+found": // the store is the root of a file system
+		case ".DS_Store": // macOS's Finder writes this file into directories that it shows
 		default:
 			return false
 		}

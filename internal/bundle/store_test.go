@@ -220,6 +220,16 @@ func TestOpenRefusesWhatIsNoStore(t *testing.T) {
 	}
 }
 
+func TestOpenAcceptsADirectoryThatFinderShowed(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(dir); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestVerifyNamesWhatIsBroken(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.36.0", "linux/amd64")
