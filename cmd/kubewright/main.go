@@ -7,13 +7,11 @@ import (
 	"github.com/kubewright/kubewright/cmd/kubewright/embedded"
 	"github.com/kubewright/kubewright/internal/cli"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/host/command"
 )
 
 func main() {
-	// A program that was built without the agent uploads itself, and then runs on hosts in the agent's place.
-	if command.Handles(os.Args) {
-		os.Exit(command.Main(os.Args))
+	if code, handled := runOnHost(os.Args); handled {
+		os.Exit(code)
 	}
 	os.Exit(cli.Main(os.Args[1:], all.Standard, embedded.Agents()))
 }
