@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -55,7 +56,7 @@ func Main(args []string, components Components, agents fs.FS) int {
 		return exitFailed
 	}
 
-	root := newRoot(dependencies{components: components, agents: agent.EmbeddedBinaries(agents)})
+	root := newRoot(dependencies{components: components, goos: runtime.GOOS, agents: agent.EmbeddedBinaries(agents)})
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
@@ -133,6 +134,9 @@ Exit codes:
 		newValidate(), newAuthorize(), newCertificates(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, explainArguments)
+	if deps.goos != "" && deps.goos != "linux" {
+		rejectLinuxCommands(root, deps.goos)
+	}
 	addGroups(root)
 	addCompletions(root)
 	customizeHelp(root)
