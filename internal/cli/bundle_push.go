@@ -174,8 +174,16 @@ func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) 
 		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())
 	}
-	fmt.Fprintf(w, `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
-  docker login --username %[3]s %[2]s
+	install := `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
+`
+	if f.hosts.deps.goos == "darwin" {
+		// Docker Desktop copies this directory into its virtual machine when it starts.
+		install = `  mkdir -p ~/.docker/certs.d/%[2]s
+  cp %[1]s ~/.docker/certs.d/%[2]s/ca.crt
+  # Restart Docker Desktop.
+`
+	}
+	fmt.Fprintf(w, install+`  docker login --username %[3]s %[2]s
   docker tag app:1 %[2]s/app:1
   docker push %[2]s/app:1
 `, cmp.Or(f.saveCA, "ca.crt"), to.Host, to.Username)
