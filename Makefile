@@ -109,10 +109,12 @@ pictures: build ## draw docs/pictures/{plan,apply,status}.svg again, of what the
 	@tools/pictures/pictures.sh "$(CLUSTER)"
 
 .PHONY: lint
-lint: ## formatting, vet and linters
+lint: ## formatting, vet, linters, and compiling for macOS and arm64
 	@test -z "$$(gofmt -l .)" || { echo "not formatted; run gofmt -w on:"; gofmt -l .; exit 1; }
 	$(GOENV) $(GO) vet -tags=ownkernel,programs ./...
 	$(GOENV) $(GO) vet -tags=quick ./internal/cluster/timing
+	$(GOENV) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright
+	$(GOENV) GOOS=linux GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright ./cmd/kubewright-agent
 	@for m in $(OWN_MODULES); do $(GO) vet -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod staticcheck -tags=ownkernel,programs ./...
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod errcheck -tags=ownkernel,programs -exclude tools/lint/errcheck.txt ./...
