@@ -120,7 +120,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 	cmd.Dir, cmd.Env, cmd.Stdout = dir, t.env(cgo), stdout
 	// Use a separate process group, so that Ctrl-C reaches the command only through ctx, which then stops its compilers
 	// too.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = childAttributes()
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
 	stderr, w := io.Pipe()

@@ -1,0 +1,8 @@
+package build
+
+import "syscall"
+
+// childAttributes gives a child its own process group, and kills the child when this process exits.
+func childAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+}
