@@ -20,7 +20,8 @@ func TestSignerFacts(t *testing.T) {
 		`{"sources": {"e": ["10.0.0.4", "damaged"]}}`: "{map[] map[]}",
 	} {
 		env := hosttest.New("m", nil).Env(nil)
-		if err := env.Files.Write(facts.RenewalFile, resource.Attributes{Mode: 0o600}, strings.NewReader(text)); err != nil {
+		if err := env.Files.Write(facts.RenewalFile, resource.Attributes{Mode: 0o600},
+			strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
 		f, err := Facts(t.Context(), env) // some other facts are unavailable on a fake machine
