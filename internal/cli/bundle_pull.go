@@ -12,7 +12,7 @@ import (
 )
 
 func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
-	o := pull.Options{Program: "/proc/self/exe"}
+	var o pull.Options
 	c := &cobra.Command{
 		Use:   "pull",
 		Short: "Download upstream releases into a bundle",
@@ -26,9 +26,14 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 Operating system packages and host images are collected with apt, which requires Debian 12 with apt-utils. On other
 systems, use --packages-from to take them from an imported bundle.
 
-The new bundle replaces any stored bundle of the same version, and keeps that bundle's optional components.`,
+A bundle is for one platform. For a cluster with amd64 and arm64 hosts, pull once for each. The default is the
+workstation's platform on Linux, and linux/amd64 on macOS.
+
+The new bundle replaces any stored bundle of the same version and platform, and keeps that bundle's optional
+components.`,
 		Example: `  kubewright bundle pull
   kubewright bundle pull --kubernetes v1.36.8 --with calico
+  kubewright bundle pull --platform linux/arm64
   kubewright bundle pull --mirror registry.k8s.io=https://harbor.example/k8s`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -37,7 +42,7 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 				return err
 			}
 			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
-			binary, err := deps.agents.For("linux/" + runtime.GOARCH)
+			binary, err := deps.agents.For(o.Platform)
 			if err != nil {
 				return err
 			}
@@ -61,6 +66,8 @@ The new bundle replaces any stored bundle of the same version, and keeps that bu
 	}
 	p := c.Flags()
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	p.StringVar(&o.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
+		"platform of the hosts: linux/amd64 or linux/arm64")
 	// Unlike in "bundle build", --distro does not default to the source checkout: the current directory must not decide
 	// whose signatures are trusted.
 	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")

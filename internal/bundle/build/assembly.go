@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -156,17 +155,8 @@ func (c Component) Commands(program string) []string {
 // QueriedBinaries returns the names of the component's binaries whose settings a bundle records.
 func (c Component) QueriedBinaries() []string { return queriedBinaries[c.name] }
 
-// QuerySettings runs one of the component's binaries, verifies its version, and adds the settings from its --help
-// output to s.
-func (c Component) QuerySettings(ctx context.Context, file string, s *bundle.Settings) error {
-	output, err := runWithFlag(ctx, file, "--version", filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	if words := strings.Fields(output); !slices.Contains(words, c.version.Version) &&
-		!slices.Contains(words, c.expand("${number}")) {
-		return fmt.Errorf("%s --version printed %.100q, expected %s", filepath.Base(file), output, c.version.Version)
-	}
+// QuerySettings runs a binary and adds the settings from its --help output to s.
+func QuerySettings(ctx context.Context, file string, s *bundle.Settings) error {
 	help, err := runWithFlag(ctx, file, "--help", filepath.Dir(file))
 	if err != nil {
 		return err

@@ -22,13 +22,13 @@ const (
 // ownImage stores a component image whose entrypoint is the kubewright binary.
 func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
 	files := map[string]string{}
-	if err := addLibraries(files, p.Program, ""); err != nil {
+	if err := addLibraries(files, p.agent, ""); err != nil {
 		return v1.Descriptor{}, fmt.Errorf("finding the shared libraries of the kubewright binary: %w; build it with CGO_ENABLED=0", err)
 	}
 	if len(files) > 0 {
 		i.Env = append(slices.Clone(i.Env), "LD_LIBRARY_PATH=/lib")
 	}
-	files[i.Entrypoint[0]] = p.Program
+	files[i.Entrypoint[0]] = p.agent
 	layer, err := p.assembly.Layer(files)
 	if err != nil {
 		return v1.Descriptor{}, err

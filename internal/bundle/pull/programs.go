@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
 // binary is a host binary that has been added to the store.
@@ -28,7 +32,9 @@ func (p *puller) binaries(c component, names []string, from, verified string) (g
 		name = path.Base(name)
 		file := filepath.Join(c.dir, name)
 		if slices.Contains(c.from.Own, name) {
-			file = p.Program
+			file = p.agent
+		} else if err := p.inspect(c, name); err != nil {
+			return got, err
 		}
 		if c.from.Program != "" {
 			name = bundle.MemberName(c.from.Program, name)
@@ -40,6 +46,30 @@ func (p *puller) binaries(c component, names []string, from, verified string) (g
 		got.binaries = append(got.binaries, binary{layer, verified})
 	}
 	return got, nil
+}
+
+// inspect verifies the architecture of a downloaded binary and, for Kubernetes and etcd, its version.
+func (p *puller) inspect(c component, name string) error {
+	f, err := os.Open(filepath.Join(c.dir, name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := checkBinary(f, p.assembly.Platform.Architecture, c.linkedVersion()); err != nil {
+		return verificationError(name, err)
+	}
+	return nil
+}
+
+// linkedVersion returns the version that each binary of the component holds in a variable, or "" if it is not checked.
+func (c component) linkedVersion() string {
+	switch c.Name() {
+	case "kubernetes":
+		return c.Expand("${version}")
+	case "etcd":
+		return c.Expand("${number}")
+	}
+	return ""
 }
 
 func (p *puller) program(c component, name, file, from string) (v1.Descriptor, error) {
@@ -58,12 +88,12 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		origin, _ := splitOrigin(b.layer.Annotations[bundle.SourceAnnotation])
 		layers, from, verified = append(layers, b.layer), append(from, origin), append(verified, b.verified)
 	}
-	settings, asked, err := c.settings(ctx)
+	if c.linkedVersion() != "" {
+		verified = append(verified, "version in each binary")
+	}
+	settings, err := p.settings(ctx, c)
 	if err != nil {
 		return v1.Descriptor{}, err
-	}
-	if len(asked) > 0 {
-		verified = append(verified, "--version of "+strings.Join(asked, ", "))
 	}
 	kind := bundle.ProgramsType
 	if name := c.from.Program; name != "" {
@@ -83,27 +113,27 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		c.About(strings.Join(slices.Compact(from), ", "), strings.Join(slices.Compact(verified), "; ")))
 }
 
-// settings queries the component's binaries for the settings they accept, skipping those that the workstation cannot
-// run. It also returns the names of the queried binaries. The settings are nil if none could be run.
-func (c component) settings(ctx context.Context) (*bundle.Settings, []string, error) {
+// settings runs the component's verified binaries with --help and returns the settings that they list. It skips
+// binaries that the workstation cannot run, and returns nil if that is all of them.
+func (p *puller) settings(ctx context.Context, c component) (*bundle.Settings, error) {
+	if p.Platform != runtime.GOOS+"/"+runtime.GOARCH {
+		return nil, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	s := &bundle.Settings{Partial: true, Flags: map[string]map[string]bundle.Flag{}, Gates: map[string]bundle.Gate{}}
-	var asked []string
 	for _, name := range c.QueriedBinaries() {
-		switch err := c.QuerySettings(ctx, filepath.Join(c.dir, name), s); {
-		// no glibc, or the store is mounted noexec
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+		switch err := build.QuerySettings(ctx, filepath.Join(c.dir, name), s); {
+		// no glibc, the store is mounted noexec, or this program itself runs in an emulator
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOEXEC):
 		case err != nil:
-			return nil, nil, verificationError(name, fmt.Errorf("%w (or this workstation cannot run upstream binaries)", err))
-		default:
-			asked = append(asked, name)
+			return nil, fmt.Errorf("recording the flags of %s: %w", name, err)
 		}
 	}
-	if len(asked) == 0 {
-		s = nil
+	if len(s.Flags) == 0 {
+		return nil, nil
 	}
-	return s, asked, nil
+	return s, nil
 }
 
 // dispatcher returns a script that stands in for a multi-call binary and runs the matching member binary. The script

@@ -11,8 +11,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +26,15 @@ import (
 // parallel is the number of concurrent downloads.
 const parallel = 6
 
+// DefaultPlatform returns the platform to pull for if the user names none. A Linux workstation is assumed to be like
+// its hosts. On other systems it is linux/amd64, because an Arm laptop says nothing about the servers.
+func DefaultPlatform(goos, goarch string) string {
+	if goos == "linux" {
+		return "linux/" + goarch
+	}
+	return "linux/amd64"
+}
+
 // Options configures a pull.
 type Options struct {
 	build.Options               // its Progress field is unused
@@ -35,13 +44,13 @@ type Options struct {
 	Keyring       string        // file that replaces signature.RuncKeyring
 	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
 	Stall         time.Duration // maximum time without data from a server
-	Program       string        // path of the kubewright binary
-	Agent         string        // content of the agent's binary; if set, the bundle holds it instead of Program
+	Agent         string        // content of the agent for Platform, which provides the approver and a CNI plugin
 	Status        func(Status)  // optional; called serially, at the start and after each download
 }
 
 // Status reports the progress of a pull.
 type Status struct {
+	Bundle      string // "v1.37.3 for linux/amd64"
 	Finished    string // name of the finished download; empty at the start
 	Done, Total int
 	Received    func() int64 // bytes received so far
@@ -62,6 +71,7 @@ type puller struct {
 	trust    trust
 	mirrors  mirrors
 	client   client
+	agent    string // path of a file that holds Agent
 }
 
 // component is a component to pull, with its sources and a temporary directory for its binaries.
@@ -106,21 +116,21 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	}
 	p.client = newClient(p.trust.cas, p.Stall)
 	defer p.client.transport.CloseIdleConnections()
-	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle includes the running binary or its agent
 	if p.assembly, err = build.NewAssembly(ctx, p.store, p.Options.Options); err != nil {
 		return nil, err
 	}
 	defer p.assembly.Close()
+	if err := checkBinary(strings.NewReader(p.Agent), p.assembly.Platform.Architecture, ""); err != nil {
+		return nil, fmt.Errorf("the agent cannot be used for %s: %w", p.Platform, err)
+	}
 	temp, err := p.store.TempDir()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
-	if p.Agent != "" {
-		p.Program = filepath.Join(temp, "kubewright-agent")
-		if err := os.WriteFile(p.Program, []byte(p.Agent), 0o600); err != nil {
-			return nil, err
-		}
+	p.agent = filepath.Join(temp, "kubewright-agent")
+	if err := os.WriteFile(p.agent, []byte(p.Agent), 0o600); err != nil {
+		return nil, err
 	}
 	parts, err := p.parts(ctx, temp)
 	if err != nil {
@@ -229,6 +239,11 @@ func (p *puller) tasks(c component) (list []task) {
 			if err != nil {
 				return pulled{}, err
 			}
+			for _, name := range i.Asked {
+				if err := p.inspect(c, path.Base(name)); err != nil {
+					return pulled{}, err
+				}
+			}
 			got, err := p.binaries(c, i.Binaries, i.Name, d.Annotations[bundle.VerifiedAnnotation])
 			return pulled{[]v1.Descriptor{d}, got.binaries}, err
 		})
@@ -257,7 +272,8 @@ func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if p.Status != nil {
-			p.Status(Status{finished, done, len(tasks), p.client.received.Load})
+			p.Status(Status{p.assembly.Release.Kubernetes + " for " + p.Platform, finished, done,
+				len(tasks), p.client.received.Load})
 		}
 		done++
 	}

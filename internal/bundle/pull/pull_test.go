@@ -41,9 +41,15 @@ func newStore(t *testing.T) *bundle.Store {
 	return s
 }
 
-// serve serves a release from the real distro directory, with shell scripts as binaries. The release has no packages,
-// so apt does not run.
+// serve serves a release from the real distro directory for the test's own architecture, with binaries that print
+// their arguments. The release has no packages, so none are collected.
 func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
+	t.Helper()
+	return serveFor(t, r, runtime.GOARCH)
+}
+
+// serveFor is like serve for any architecture. The binaries named in outdated have an older version.
+func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*pulltest.Upstream, Options) {
 	t.Helper()
 	distro := t.TempDir()
 	checkError(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
@@ -57,15 +63,24 @@ func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
 		versions[name] = v.Version
 	}
 	binary := func(name string) []byte {
-		return fmt.Appendf(nil, "#!/bin/sh\necho %s \"$@\" %s %s\necho '      --of-%[1]s string   A flag.'\n", name,
-			r.Kubernetes, versions["etcd"])
+		version := versions["kubernetes"]
+		if strings.HasPrefix(name, "etcd") {
+			version = strings.TrimPrefix(versions["etcd"], "v")
+		}
+		if slices.Contains(outdated, name) {
+			version = "v1.0.0"
+		}
+		return pulltest.Executable(arch, version,
+			fmt.Sprintf("echo %s \"$@\" %s\necho '      --of-%[1]s string   A flag.'\n", name, version))
 	}
-	u := pulltest.New(t, pulltest.Release{Versions: versions, Binary: binary, Image: func(name string) (any, [][]byte) {
+	image := func(name string) (any, [][]byte) {
 		const bin = "usr/local/bin/"
 		return nil, [][]byte{pulltest.Tar(binary, bin+"etcdctl", bin+"etcdutl"),
 			pulltest.Tar(binary, bin+path.Base(name))}
-	}})
-	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes}, Program: "/bin/true",
+	}
+	u := pulltest.New(t, pulltest.Release{Versions: versions, Arch: arch, Binary: binary, Image: image})
+	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes, Platform: "linux/" + arch},
+		Agent:   string(pulltest.Executable(arch, "", "echo agent")),
 		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyring: u.Keyring,
 		Stall: time.Minute}
 }
@@ -97,7 +112,7 @@ func runPull(t *testing.T, s *bundle.Store, o Options, wantError string) *Result
 func TestLikeBuilt(t *testing.T) {
 	for _, r := range releases(t) {
 		_, o := serve(t, r)
-		o.With, o.Platform = []string{"calico", "registry"}, "linux/"+runtime.GOARCH
+		o.With = []string{"calico", "registry"}
 		store := newStore(t)
 		b := runPull(t, store, o, "").Bundle
 		a, err := build.NewAssembly(t.Context(), store, o.Options)
@@ -164,20 +179,59 @@ func TestPull(t *testing.T) {
 		t.Errorf("%v, %v", v, err)
 	}
 
-	o.Program = "/bin/false"
+	o.Agent += "changed"
 	r := runPull(t, store, o, "")
 	before, _ := b.Program("cni")
 	if now, _ := r.Bundle.Program("cni"); now.Content == before.Content || r.Replaced != b.Digest {
 		t.Error("changing a member binary did not change the program and the bundle")
 	}
+}
 
-	agent, err := os.ReadFile("/bin/true")
-	if err != nil {
-		t.Fatal(err)
+func otherArch() string {
+	if runtime.GOARCH == "amd64" {
+		return "arm64"
 	}
-	o.Agent = string(agent)
-	if r := runPull(t, store, o, ""); r.Bundle.Digest != b.Digest {
-		t.Error("the bundle does not hold the embedded agent in place of the program")
+	return "amd64"
+}
+
+// A pull for another architecture verifies versions although it cannot run the binaries.
+func TestOtherPlatform(t *testing.T) {
+	arch := otherArch()
+	u, o := serveFor(t, releases(t)[0], arch)
+	o.With = []string{"calico", "registry"}
+	store, root := newStore(t), t.TempDir()
+	b := runPull(t, store, o, "").Bundle
+	if s, _ := b.Settings("kubernetes"); b.Platform != "linux/"+arch || s != nil {
+		t.Errorf("the bundle is for %s and has the settings %+v", b.Platform, s)
+	}
+	checkError(t, store.Unpack(t.Context(), b, bundle.Programs, root), "")
+	if plugin, err := os.ReadFile(root + "/opt/cni/bin/cni.d/flannel"); err != nil || string(plugin) != o.Agent {
+		t.Errorf("the flannel plugin is not the agent: %v", err)
+	}
+
+	u.Set(replaced(`/kubeadm`, string(pulltest.Executable(arch, "v1.30.0", "")), &u.Sigstore))
+	runPull(t, store, o, "verification failed for kubeadm: it is not version "+b.Kubernetes)
+	native := string(pulltest.Executable(runtime.GOARCH, b.Kubernetes, ""))
+	u.Set(replaced(`/kubelet`, native, &u.Sigstore))
+	runPull(t, store, o, "verification failed for kubelet: it is built for "+runtime.GOARCH)
+	o.Agent = native
+	runPull(t, store, o, "the agent cannot be used for linux/"+arch)
+}
+
+// A signed image of another version is refused, also if hosts do not get its binary.
+func TestOtherVersionInImage(t *testing.T) {
+	for _, name := range []string{"kube-scheduler", "etcd"} {
+		_, o := serveFor(t, releases(t)[0], otherArch(), name)
+		runPull(t, newStore(t), o, "verification failed for "+name+": it is not version")
+	}
+}
+
+func TestDefaultPlatform(t *testing.T) {
+	for workstation, want := range map[string]string{"linux/amd64": "linux/amd64", "linux/arm64": "linux/arm64",
+		"darwin/amd64": "linux/amd64", "darwin/arm64": "linux/amd64"} {
+		if got := DefaultPlatform(path.Dir(workstation), path.Base(workstation)); got != want {
+			t.Errorf("on %s: got %s, want %s", workstation, got, want)
+		}
 	}
 }
 
@@ -216,6 +270,7 @@ func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
 func TestRefusals(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
 	stranger := pulltest.NewSigstore()
+	older := string(pulltest.Executable(runtime.GOARCH, "v1.30.0", ""))
 	const noSignature = "the signature is missing"
 	for name, c := range map[string]struct {
 		change pulltest.Change
@@ -244,7 +299,7 @@ func TestRefusals(t *testing.T) {
 		"other runc":         {replaced(`/runc\.`, "x", nil), "not verify against the keyring"},
 		"other containerd":   {replaced(`containerd-static`, "x", nil), "for different content"},
 		"other CA":           {replaced(`/kubelet`, "x", &stranger), "--trusted-root"},
-		"older kubelet":      {replaced(`/kubelet`, "#!/bin/sh\necho Kubernetes v1.30.0", &u.Sigstore), "v1.30.0"},
+		"older kubelet":      {replaced(`/kubelet`, older, &u.Sigstore), "v1.30.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := newStore(t)
@@ -353,6 +408,9 @@ func TestOwnImageHasLibraries(t *testing.T) {
 		t.Skip("chroot needs root")
 	}
 	_, o := serve(t, releases(t)[0])
+	dynamic, err := os.ReadFile("/bin/true")
+	checkError(t, err, "")
+	o.Agent = string(dynamic)
 	store, root := newStore(t), t.TempDir()
 	image, _ := runPull(t, store, o, "").Bundle.Image("kubewright-approver")
 	image.Kind = bundle.Programs

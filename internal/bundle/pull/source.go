@@ -52,7 +52,7 @@ type image struct {
 	Cosign     *signature.Signer `json:"cosign"`
 	Provenance *signature.Signer `json:"provenance"`
 	Binaries   []string          `json:"binaries"` // host binaries, by path in the image
-	Asked      []string          `json:"asked"`    // binaries extracted only to query their settings
+	Asked      []string          `json:"asked"`    // binaries extracted only to check them and query their settings
 }
 
 // expanded returns s with the version and architecture variables expanded, and with one Files entry per download.

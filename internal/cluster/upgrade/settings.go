@@ -39,7 +39,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 }
 
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
-// It skips programs whose settings were not recorded when the bundle was built.
+// It skips programs whose settings were not recorded; for a pulled bundle, it warns about that.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
 		emulated: c.Ahead != nil && wanted == c.Bundle}
@@ -55,6 +55,11 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	if !f.KubeProxy.Disabled {
 		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)
 	}
+	if len(s.unchecked) > 0 && wanted.Pulled() {
+		s.warn(strings.Join(s.unchecked, ", "), "not checked against Kubernetes %s, because the workstation that "+
+			"pulled the bundle could not run its binaries; an unknown flag or feature gate prevents a program from "+
+			"starting. To have them checked, pull the bundle on a %s workstation", wanted.Kubernetes, wanted.Platform)
+	}
 	return s.problems
 }
 
@@ -63,6 +68,7 @@ type settingsCheck struct {
 	unchanged bool // the cluster is running and keeps its version
 	emulated  bool // newer control planes will emulate this version
 	problems  []plan.Finding
+	unchecked []string // fields that set flags of a program whose flags were not recorded
 }
 
 // refuse adds a blocking finding for a setting that a program would reject or ignore.
@@ -80,6 +86,9 @@ func (s *settingsCheck) warn(at, format string, a ...any) {
 func (s *settingsCheck) flags(of, program, field string, args map[string]string) {
 	known, version := s.bundle.Settings(of)
 	if known == nil || known.Flags[program] == nil {
+		if len(args) > 0 {
+			s.unchecked = append(s.unchecked, field)
+		}
 		return
 	}
 	who := program + " " + version

@@ -137,6 +137,23 @@ func TestPartialSettings(t *testing.T) {
 	}
 }
 
+// A bundle that was pulled for another platform records no settings, and the plan must not suggest that it checked any.
+func TestUnrecordedSettings(t *testing.T) {
+	b := clustertest.Everything()
+	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Component: "kubernetes", Verified: "checksum"})
+	check := func(file string) []plan.Finding {
+		return settingsOf(alltest.InputFor(t, clustertest.PlanesFile+file, func(string, *facts.Host) {}), b)
+	}
+	if got := check(""); len(got) > 0 {
+		t.Errorf("without extraArgs: got %+v", got)
+	}
+	got := check("apiServer: {extraArgs: {nosuch: x}}\nscheduler: {extraArgs: {nosuch: x}}\n")
+	if len(got) != 1 || got[0].Blocks ||
+		!strings.Contains(got[0].Message, "apiServer.extraArgs, scheduler.extraArgs in the cluster file: not checked") {
+		t.Errorf("got %+v; want one warning", got)
+	}
+}
+
 // A field that a program ignores blocks an upgrade, but not a cluster that already runs with it.
 func TestFieldsOfARunningCluster(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()

@@ -74,9 +74,11 @@ func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 // PullProgress returns a callback that shows download progress on the status line.
 func PullProgress(line *StatusLine) func(pull.Status) {
 	return func(s pull.Status) {
-		line.Set(func() string { return "downloaded " + ui.Bytes(s.Received()) })
-		if s.Finished != "" {
+		if s.Finished == "" {
+			line.print("Pulling Kubernetes " + s.Bundle)
+		} else {
 			line.print(fmt.Sprintf("[%2d/%d] %s", s.Done, s.Total, s.Finished))
 		}
+		line.Set(func() string { return "downloaded " + ui.Bytes(s.Received()) })
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"fmt"
 	"path"
-	"runtime"
 	"strings"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
@@ -25,6 +24,7 @@ const (
 // Release describes the content to serve.
 type Release struct {
 	Versions map[string]string // by component; images are served only for these
+	Arch     string            // architecture of the binaries and images; the default is that of the test
 	Binary   func(name string) []byte
 	// Image returns the "config" section of a repository's image and its layers as tar archives.
 	Image func(repository string) (config any, layers [][]byte)
@@ -57,8 +57,7 @@ func workflow(repository, tag string) string {
 
 // addFiles adds the release files of dl.k8s.io and GitHub, and returns the runc keyring.
 func (u *Upstream) addFiles(r Release) []byte {
-	const arch = runtime.GOARCH
-	c := u.content
+	arch, c := r.Arch, u.content
 	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
 		f := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
 		c[f] = r.Binary(name)
@@ -166,13 +165,13 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		layers, ids = append(layers, r.put("blobs", t[0], gzipped(a))), append(ids, "sha256:"+hexSum(a))
 	}
 	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], canonicalJSON(object{"os": "linux",
-		"architecture": runtime.GOARCH, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
-	ours["platform"] = object{"os": "linux", "architecture": runtime.GOARCH}
+		"architecture": release.Arch, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
+	ours["platform"] = object{"os": "linux", "architecture": release.Arch}
 	other := func(os, arch string) object {
 		return object{"mediaType": t[2], "digest": "sha256:" + hexSum([]byte(os)), "size": 1,
 			"platform": object{"os": os, "architecture": arch}}
 	}
-	index := object{"manifests": []object{other("windows", runtime.GOARCH), other("linux", "s390x"), ours,
+	index := object{"manifests": []object{other("windows", release.Arch), other("linux", "s390x"), ours,
 		other("unknown", "unknown")}}
 	subject := r.manifest(t[3], index, tag)
 	sum, empty := hexSum(canonicalJSON(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))

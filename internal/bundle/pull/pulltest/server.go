@@ -5,6 +5,7 @@ package pulltest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -43,6 +45,7 @@ type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
 
 // New serves a release until the test ends.
 func New(t testing.TB, r Release) *Upstream {
+	r.Arch = cmp.Or(r.Arch, runtime.GOARCH)
 	key, dir := newKey(), t.TempDir()
 	cert := selfSigned(key).Raw
 	write := func(name string, content []byte) string {
