@@ -23,6 +23,8 @@ type Bundle struct {
 	Parts      []Part `json:"parts"`
 	// Optional lists the optional components that the bundle includes, such as "calico".
 	Optional []string `json:"optional,omitempty"`
+	// Untested is true if Kubernetes is a newer patch than the program that pulled the bundle was tested with.
+	Untested bool `json:"untested,omitempty"`
 
 	descriptor v1.Descriptor
 	store      string // directory of the store, or "" for the default store
@@ -30,6 +32,12 @@ type Bundle struct {
 
 // Name returns the display name of the bundle: its Kubernetes version and platform.
 func (b *Bundle) Name() string { return b.Kubernetes + " for " + b.Platform }
+
+// UntestedWarning returns the text that warns users about an untested bundle.
+func (b *Bundle) UntestedWarning() string {
+	return "Kubernetes " + b.Kubernetes + " is untested: it is newer than the patches that Kubewright was tested " +
+		"with when the bundle was pulled"
+}
 
 // Kind is the type of a bundle part.
 type Kind string
@@ -91,7 +99,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
-		Optional: optionalComponents(index.Annotations), store: s.Request().Store,
+		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true", store: s.Request().Store,
 	}
 	if err := checkPrintable(b.Optional...); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)

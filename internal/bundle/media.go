@@ -63,6 +63,8 @@ const (
 	PlatformAnnotation = "dev.kubewright.platform"
 	// OptionalAnnotation is a comma-separated list of the optional components in a bundle ("calico").
 	OptionalAnnotation = "dev.kubewright.optional"
+	// UntestedAnnotation is "true" on a bundle of a newer Kubernetes patch than the pulling program was tested with.
+	UntestedAnnotation = "dev.kubewright.untested"
 	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
 )

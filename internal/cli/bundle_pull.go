@@ -26,6 +26,9 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 Operating system packages and host images are collected with apt, which requires Debian 12 with apt-utils. On other
 systems, use --packages-from to take them from an imported bundle.
 
+--kubernetes also accepts a newer patch of a supported minor version. The other components keep their versions, and
+the bundle is marked as untested.
+
 A bundle is for one platform. For a cluster with amd64 and arm64 hosts, pull once for each. The default is the
 workstation's platform on Linux, and linux/amd64 on macOS.
 

@@ -40,17 +40,25 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 			remove()
 		}
 	}()
-	w, err := load(ctx, store, distro, o)
-	if err != nil {
-		return nil, err
-	}
 	releases, err := readReleases(distro)
 	if err != nil {
 		return nil, err
 	}
-	a := &Assembly{Components: w.components, Platform: w.platform, w: w}
-	if a.Release, err = choose(releases, o.Kubernetes, o.Platform); err != nil {
+	declared, err := chooseForPull(releases, o.Kubernetes, o.Platform)
+	if err != nil {
 		return nil, err
+	}
+	w, err := loadRelease(ctx, store, distro, declared, o)
+	if err != nil {
+		return nil, err
+	}
+	a := &Assembly{Release: declared, Components: w.components, Platform: w.platform, w: w}
+	// A newer patch has no pinned Go module, so its version is set only after the recipes are loaded.
+	for i, c := range a.Components {
+		if declared.untested && c.name == "kubernetes" {
+			a.Components[i].version = Version{Version: declared.Kubernetes, Date: c.version.Date,
+				Source: "requested with --kubernetes; the newest tested patch is " + c.version.Version}
+		}
 	}
 	w.components = nil // nothing is compiled, so no build tools or layers are needed
 	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
@@ -65,6 +73,9 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	a.Close = func() { release(); remove() }
 	return a, nil
 }
+
+// Untested reports whether the Kubernetes version is a newer patch than any that distro/ declares.
+func (a *Assembly) Untested() bool { return a.Release.untested }
 
 // Invalid returns an InvalidError with a formatted message.
 func Invalid(format string, a ...any) error { return invalid(format, a...) }

@@ -104,10 +104,16 @@ func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*
 	if err != nil {
 		return nil, err
 	}
-	w := &bundleSpec{distro: distro}
-	if w.release, err = choose(releases, o.Kubernetes, o.Platform); err != nil {
+	release, err := choose(releases, o.Kubernetes, o.Platform)
+	if err != nil {
 		return nil, err
 	}
+	return loadRelease(ctx, store, distro, release, o)
+}
+
+// loadRelease is like load for a release that is already chosen.
+func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Release, o Options) (*bundleSpec, error) {
+	w := &bundleSpec{distro: distro, release: r}
 	platform, err := v1.ParsePlatform(o.Platform)
 	if err != nil {
 		return nil, InvalidError{err}

@@ -167,6 +167,7 @@ func TestChoose(t *testing.T) {
 		{"v1.37", "linux/amd64", "", "v1.37 is not supported"},
 		{"v1.35.0", "linux/amd64", "", "versions: v1.37.10, v1.37.9, v1.37.1, v1.36.11, v1.36.4, v1.9.12"},
 		{"", "linux/s390x", "", "supported platforms: linux/amd64"},
+		{"v1.36.12", "linux/amd64", "", "bundle pull --kubernetes v1.36.12"},
 	} {
 		r, err := choose(releases, c.version, c.platform)
 		if c.says == "" && (err != nil || r.Kubernetes != c.want) || c.says != "" &&

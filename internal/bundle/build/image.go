@@ -285,6 +285,9 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 		bundle.PlatformAnnotation: platform, bundle.ToolchainAnnotation: toolchain,
 		bundle.VendorAnnotation: "Kubewright",
 	}
+	if r.untested {
+		about[bundle.UntestedAnnotation] = "true"
+	}
 	if len(w.optional) > 0 {
 		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")
 	}

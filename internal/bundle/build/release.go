@@ -33,6 +33,8 @@ type Release struct {
 	Distributions []string            `json:"distributions"`
 	Components    map[string]Version  `json:"components"` // by directory name in distro/
 	Optional      map[string]Optional `json:"optional"`   // components included only on request
+
+	untested bool // Kubernetes is a newer patch than the one that the release file declares
 }
 
 // Version is the version of a component in a release, with the reason for choosing it.
@@ -146,7 +148,35 @@ func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		declared = append(declared, r.Kubernetes)
 	}
-	return Release{}, invalid("Kubernetes %s is not supported; available versions: %s", version, strings.Join(declared, ", "))
+	advice := ""
+	if _, newer := baseOfNewerPatch(releases, version); newer {
+		advice = fmt.Sprintf(". To use this newer patch, which is untested, run \"kubewright bundle pull "+
+			"--kubernetes %s\"", version)
+	}
+	return Release{}, invalid("Kubernetes %s is not supported; available versions: %s%s", version,
+		strings.Join(declared, ", "), advice)
+}
+
+// chooseForPull is like choose, but also accepts a newer patch of a declared minor version. In that case it returns the
+// minor version's newest release, marked as untested and with only the field Kubernetes changed.
+func chooseForPull(releases []Release, version, platform string) (Release, error) {
+	base, newer := baseOfNewerPatch(releases, version)
+	if !newer {
+		return choose(releases, version, platform)
+	}
+	base.Kubernetes, base.untested = version, true
+	return choose([]Release{base}, version, platform)
+}
+
+// baseOfNewerPatch returns the newest release of version's minor version, and reports whether version is a newer patch
+// of it. The releases must be sorted newest first.
+func baseOfNewerPatch(releases []Release, version string) (base Release, newer bool) {
+	for _, r := range releases {
+		if semver.MajorMinor(r.Kubernetes) == semver.MajorMinor(version) {
+			return r, releaseVersion.MatchString(version) && semver.Compare(version, r.Kubernetes) > 0
+		}
+	}
+	return Release{}, false
 }
 
 func readYAML(file string, v any) error {

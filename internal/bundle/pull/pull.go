@@ -7,6 +7,7 @@ package pull
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -133,6 +134,10 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 	parts, err := p.parts(ctx, temp)
+	if errors.Is(err, errNotFound) && p.assembly.Untested() {
+		return nil, fmt.Errorf("%w\nCheck that Kubernetes %s has been released: https://kubernetes.io/releases/", err,
+			p.Kubernetes)
+	}
 	if err != nil {
 		return nil, err
 	}

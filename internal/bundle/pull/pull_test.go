@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
@@ -223,6 +225,38 @@ func TestOtherVersionInImage(t *testing.T) {
 	for _, name := range []string{"kube-scheduler", "etcd"} {
 		_, o := serveFor(t, releases(t)[0], otherArch(), name)
 		runPull(t, newStore(t), o, "verification failed for "+name+": it is not version")
+	}
+}
+
+// A newer patch is pulled with the other components of its minor version's newest release.
+func TestNewerPatch(t *testing.T) {
+	all := releases(t)
+	r := all[len(all)-1] // not the newest minor version
+	minor, tested := semver.MajorMinor(r.Kubernetes), r.Kubernetes
+	r.Kubernetes = minor + ".99"
+	r.Components["kubernetes"] = build.Version{Version: r.Kubernetes}
+	_, o := serve(t, r)
+	store := newStore(t)
+	o.With = []string{"calico"}
+	runPull(t, store, o, "")
+	o.With = nil
+	b := runPull(t, store, o, "").Bundle
+	server, _ := b.Image("kube-apiserver")
+	etcd, _ := b.Image("etcd")
+	if !b.Untested || b.Kubernetes != r.Kubernetes || !strings.HasSuffix(server.Name, ":"+r.Kubernetes) ||
+		etcd.Version != r.Components["etcd"].Version || !slices.Equal(b.Optional, []string{"calico"}) {
+		t.Errorf("got %s (untested: %t) with %s, %s and %q", b.Name(), b.Untested, server.Name, etcd.Name, b.Optional)
+	}
+	o.Kubernetes = minor + ".98"
+	runPull(t, store, o, "has been released")
+	for _, o.Kubernetes = range []string{minor + ".0", minor + ".99-rc.1", minor + ".099", minor, "v1.99.1"} {
+		runPull(t, store, o, "is not supported; available versions: "+all[0].Kubernetes)
+	}
+	o.Kubernetes = tested
+	a, err := build.NewAssembly(t.Context(), store, o.Options)
+	checkError(t, err, "")
+	if a.Close(); a.Untested() {
+		t.Errorf("%s is marked as untested", tested)
 	}
 }
 

@@ -17,11 +17,14 @@ import (
 )
 
 // CheckSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
-// through, starting with the target version.
+// through, starting with the target version. It also warns about those versions that are untested.
 func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
 	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
+		if b.Untested {
+			list = append(list, plan.Finding{Message: b.UntestedWarning()})
+		}
 		if b != c.Bundle { // the components check the current bundle themselves
 			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
 				registry.Lacking(c.Cluster, b))

@@ -338,3 +338,13 @@ func TestSettingsOnTheWay(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// A patch that distro/ does not declare can be the target of an upgrade, with a warning.
+func TestUntestedPatch(t *testing.T) {
+	w := runningAt(t, "v1.37.3", "kubernetesVersion: v1.37.99\n")
+	w.Bundles = []*bundle.Bundle{{Kubernetes: "v1.37.99", Untested: true}}
+	got := stateOf(w).CheckSettingsOnUpgradePath(contextOf(w, w.Bundles[0]), w.Bundles[0])
+	if len(got) != 1 || got[0].Blocks || !strings.Contains(got[0].Message, "v1.37.99 is untested") {
+		t.Errorf("got %+v; want one warning", got)
+	}
+}

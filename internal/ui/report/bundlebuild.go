@@ -62,6 +62,7 @@ func BuildProgress(line *StatusLine) func(build.Progress) {
 // Pulled prints how the parts of a pulled bundle were verified, followed by a summary.
 func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 	showVerified(w, r.Bundle)
+	showUntested(w, r.Bundle)
 	if r.Replaced != "" {
 		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
 			"this restarts in a running cluster.\n", r.Replaced)

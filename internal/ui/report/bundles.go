@@ -22,7 +22,22 @@ func Bundles(w io.Writer, list []*bundle.Bundle) error {
 		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), ui.Bytes(b.Size),
 			b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
 	}
-	return t.Flush()
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	for _, b := range slices.CompactFunc(slices.Clone(list), func(a, b *bundle.Bundle) bool {
+		return a.Kubernetes == b.Kubernetes && a.Untested == b.Untested
+	}) {
+		showUntested(w, b)
+	}
+	return nil
+}
+
+// showUntested prints a warning if the bundle is untested.
+func showUntested(w io.Writer, b *bundle.Bundle) {
+	if b.Untested {
+		fmt.Fprintf(w, "\n%s.\n", b.UntestedWarning())
+	}
 }
 
 // Unneeded prints the unused data in a store. The what argument ends the summary, as in "would be removed".
@@ -63,6 +78,7 @@ func showVerified(w io.Writer, b *bundle.Bundle) {
 // Bundle prints the parts of a bundle and, optionally, its individual packages.
 func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), ui.Bytes(b.Size), b.Toolchain, b.Digest)
+	showUntested(w, b)
 	var images, binaries, repositories [][]string
 	for _, p := range b.Parts {
 		var bytes int64
