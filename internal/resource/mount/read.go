@@ -3,7 +3,6 @@
 package mount
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,7 +34,7 @@ func Read(env *resource.Env, dirs ...string) (facts.Mounts, error) {
 		return facts.Mounts{}, fmt.Errorf("reading %s: %w", mountTable, err)
 	}
 	h := host{env: env}
-	if h.table, err = mountinfo.GetMountsFromReader(bytes.NewReader(content), nil); err != nil {
+	if h.table, err = parseMountTable(content); err != nil {
 		return facts.Mounts{}, fmt.Errorf("parsing %s: %w", mountTable, err)
 	}
 	declared, err := h.declared()
