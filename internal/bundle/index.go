@@ -80,6 +80,24 @@ func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle,
 	return b, nil
 }
 
+// Platforms returns the sorted platforms for which the store has a Kubernetes version. It reads only index.json, so
+// the result includes damaged bundles.
+func (s *Store) Platforms(ctx context.Context, kubernetes string) ([]string, error) {
+	index, release, err := s.readIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	var platforms []string
+	for _, d := range bundlesOf(index) {
+		if d.Annotations[VersionAnnotation] == kubernetes {
+			platforms = append(platforms, d.Annotations[PlatformAnnotation])
+		}
+	}
+	slices.Sort(platforms)
+	return platforms, nil
+}
+
 // Optional returns the optional components of a bundle, or nil if the bundle is not in the store. It reads only
 // index.json, so a build that repairs a damaged bundle can still find out which components to include.
 func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]string, error) {

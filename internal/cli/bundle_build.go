@@ -51,7 +51,11 @@ version keep them until you pass --without.`,
 			if f.output == "json" {
 				return report.JSON(c.OutOrStdout(), result)
 			}
-			return report.Built(c.OutOrStdout(), result, time.Since(start), f.storeFlag())
+			showFlags := f.storeFlag()
+			if result.Bundle.Platform != "linux/amd64" {
+				showFlags = " --platform " + result.Bundle.Platform + showFlags
+			}
+			return report.Built(c.OutOrStdout(), result, time.Since(start), showFlags)
 		},
 	}
 	p := c.Flags()

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -23,8 +24,8 @@ func newBundleExport(f *bundleFlags) *cobra.Command {
 		Use:   "export [VERSION…]",
 		Short: "Write bundles to a file, for an air-gapped site",
 		Long: `Writes bundles to one file, a zstd-compressed tar archive in OCI image layout. "kubewright bundle
-import" reads it, as do tools such as "ctr image import". Without VERSION, it exports the newest bundle in the
-store.
+import" reads it, as do tools such as "ctr image import". Without VERSION, it exports the newest version in the
+store. It exports every platform that the store has for a version, unless you pass --platform.
 
 Content shared by several bundles is written once. The file appears only when it is complete.`,
 		Example: `  kubewright bundle export v1.37.3
@@ -40,20 +41,13 @@ Content shared by several bundles is written once. The file appears only when it
 				versions = []string{""}
 			}
 			for _, v := range versions {
-				var names []string
-				if v != "" {
-					names = []string{v}
-				}
-				b, err := findBundle(c.Context(), store, names, platform)
+				found, err := findBundles(c.Context(), store, v, platform)
 				if err != nil {
 					return err
 				}
-				bundles = append(bundles, b)
+				bundles = append(bundles, found...)
 			}
-			if file == "" {
-				file = "kubewright-" + bundles[0].Kubernetes + "-" + strings.ReplaceAll(bundles[0].Platform, "/", "-") +
-					".tar.zst"
-			}
+			file = cmp.Or(file, exportFileName(bundles))
 			line := report.NewStatusLine(c.ErrOrStderr())
 			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
 				return store.Export(c.Context(), w, bundles, func(bytes, total int64) {
@@ -80,10 +74,23 @@ Content shared by several bundles is written once. The file appears only when it
 			return err
 		},
 	}
-	platformFlag(c, &platform)
+	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "file", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
 	return c
+}
+
+// exportFileName names a file after the first version in it and that version's platforms, such as
+// kubewright-v1.37.3-linux-amd64.tar.zst.
+func exportFileName(bundles []*bundle.Bundle) string {
+	name := "kubewright-" + bundles[0].Kubernetes
+	for _, b := range bundles {
+		platform := "-" + strings.ReplaceAll(b.Platform, "/", "-")
+		if b.Kubernetes == bundles[0].Kubernetes && !strings.Contains(name, platform) {
+			name += platform
+		}
+	}
+	return name + ".tar.zst"
 }
 
 // exportTo creates a file with the output of the write callback, and returns the file's size in bytes. The file appears

@@ -17,7 +17,9 @@ directory. Packages are written as a repository that the package manager can use
 DIR/var/lib/kubewright/packages/apt.conf.
 
 Installing a cluster does not require this command. Use it to inspect a bundle, or for machines that Kubewright does
-not manage. To extract images, use any tool that reads OCI image layouts.`,
+not manage. To extract images, use any tool that reads OCI image layouts.
+
+If the store has the version for several platforms, it extracts linux/amd64 unless you pass --platform.`,
 		Example: `  kubewright bundle unpack v1.37.3 programs /tmp/root
   /tmp/root/usr/local/bin/kubectl version --client
   kubewright bundle unpack v1.37.3 packages /`,
@@ -31,7 +33,7 @@ not manage. To extract images, use any tool that reads OCI image layouts.`,
 			if kind != bundle.Programs && kind != bundle.Packages {
 				return cmdline.Usagef("%q: expected programs or packages", args[1])
 			}
-			b, err := store.Find(c.Context(), withVersionPrefix(args[0]), platform)
+			b, err := findBundle(c, store, args[0], platform)
 			if err != nil {
 				return err
 			}
