@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,9 +22,10 @@ import (
 // pushFlags holds the flags of "bundle push".
 type pushFlags struct {
 	*bundleFlags
-	hosts                                  clusterFlags
-	file, kubernetes, username, ca, saveCA string
-	passwordStdin                          bool
+	hosts                      clusterFlags
+	file, kubernetes, platform string
+	username, ca, saveCA       string
+	passwordStdin              bool
 }
 
 func newBundlePush(deps dependencies, common *bundleFlags) *cobra.Command {
@@ -39,7 +41,10 @@ cluster file. It reads the registry's CA from a control plane node over SSH.
 
 With HOST/PROJECT, it pushes to another registry, such as Harbor, using the credentials saved by "docker login". The
 project must already exist. It then prints the cluster file settings that make this registry a mirror. For a
-registry without TLS, use http://HOST/PROJECT.`,
+registry without TLS, use http://HOST/PROJECT.
+
+If the store has the version for several platforms, each tag becomes a multi-platform index. Platforms that a tag
+already has in the registry are kept, unless they are pushed again.`,
 		Example: "  kubewright bundle push --save-ca ca.crt\n" +
 			"  kubewright bundle push harbor.example.com/kubernetes --ca harbor.crt\n" +
 			"  kubewright bundle push 192.0.2.7/k8s --username ci --password-stdin",
@@ -50,6 +55,7 @@ registry without TLS, use http://HOST/PROJECT.`,
 	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
 	p.StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
+	p.StringVar(&f.platform, "platform", "", "push only this platform (default: all that the store has)")
 	p.StringVar(&f.saveCA, "save-ca", "", "write the CA of the cluster's registry to this `file`")
 	p.StringVar(&f.ca, "ca", "", "`file` with the CA certificate of HOST")
 	p.StringVar(&f.username, "username", "", "user name for HOST")
@@ -71,15 +77,19 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	b, err := f.hosts.find(c.Context(), store, withVersionPrefix(f.kubernetes), nil)
+	bundles, err := findBundles(c.Context(), store, f.kubernetes, f.platform)
 	if err != nil {
 		return err
 	}
 	var images []push.Image
-	err = push.Bundle(c.Context(), store, b, to, func(i push.Image) {
+	err = push.Bundles(c.Context(), store, bundles, to, func(i push.Image) {
 		images = append(images, i)
-		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target)
+		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target, "for", strings.Join(i.Platforms, ", "))
 	})
+	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning: the tags now have only linux/amd64, because these credentials cannot "+
+			"read them. To keep other platforms, push with permission to pull.")
+	}
 	switch {
 	case err != nil && len(args) == 0:
 		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+

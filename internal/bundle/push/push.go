@@ -18,8 +18,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 )
@@ -71,7 +71,12 @@ func (t Target) Mirror() string {
 type Image struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
+	// Digest is the digest that the tag refers to: of the image, or of an index if there are several platforms.
 	Digest string `json:"digest"`
+	// Platforms lists the platforms that the tag now has, including those of earlier pushes.
+	Platforms []string `json:"platforms"`
+	// Overwritten is true if the credentials cannot read the tag, so that any other platforms in it were dropped.
+	Overwritten bool `json:"overwritten,omitempty"`
 }
 
 // Origins returns the sorted hosts of the registries that the images originally come from.
@@ -84,38 +89,113 @@ func Origins(images []Image) (hosts []string) {
 	return slices.Compact(hosts)
 }
 
-// Bundle pushes the bundle's container images, excluding host images, and calls done after each. Blobs that the
-// registry already has are not uploaded again.
-func Bundle(ctx context.Context, store *bundle.Store, b *bundle.Bundle, to Target, done func(Image)) error {
-	pusher, err := to.pusher()
+// Bundles pushes the container images of the bundles, excluding host images, and calls done after each tag. The bundles
+// must have different platforms. Blobs that the registry already has are not uploaded again.
+//
+// A tag keeps the platforms that are not pushed. It refers to an index if it has several platforms, and otherwise to
+// the image itself. Registries have no conditional update, so concurrent pushes to one tag can lose a platform.
+func Bundles(ctx context.Context, store *bundle.Store, bundles []*bundle.Bundle, to Target, done func(Image)) error {
+	uploads, err := to.uploads(store, bundles)
 	if err != nil {
 		return err
 	}
-	for _, p := range b.Parts {
-		if p.Kind != bundle.Image || p.Test || strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
-			continue
-		}
-		_, within, _ := strings.Cut(p.Name, "/")
-		tag, err := to.tag(within)
+	r, err := to.connect()
+	if err != nil {
+		return err
+	}
+	for _, u := range uploads {
+		image, err := r.push(ctx, u)
 		if err != nil {
-			return err
+			return to.explain(fmt.Errorf("pushing %s: %w", u.tag, err), uploads)
 		}
-		image, err := open(store, b, p)
-		if err != nil {
-			return fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", p.Name, store.Dir(), err)
-		}
-		if err := pusher.Push(ctx, tag, image); err != nil {
-			return fmt.Errorf("pushing %s: %w", tag, err)
-		}
-		done(Image{p.Name, tag.String(), p.Digest})
+		done(image)
 	}
 	return nil
 }
 
-// Denied reports whether a push failed because of authentication or authorization.
-func Denied(err error) bool {
-	e, is := errors.AsType[*transport.Error](err)
-	return is && (e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden)
+// upload holds the images for one tag, one for each platform.
+type upload struct {
+	source  string
+	tag     name.Tag
+	images  []v1.Image
+	entries []v1.Descriptor // in the order of images
+}
+
+// uploads groups the images of the bundles by name.
+func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload, error) {
+	var list []upload
+	for _, b := range bundles {
+		for _, p := range b.Parts {
+			if p.Kind != bundle.Image || p.Test || strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
+				continue
+			}
+			i := slices.IndexFunc(list, func(u upload) bool { return u.source == p.Name })
+			if i < 0 {
+				_, within, _ := strings.Cut(p.Name, "/")
+				tag, err := t.tag(within)
+				if err != nil {
+					return nil, err
+				}
+				i, list = len(list), append(list, upload{source: p.Name, tag: tag})
+			}
+			if err := list[i].add(store, b, p); err != nil {
+				return nil, fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", p.Name, store.Dir(),
+					err)
+			}
+		}
+	}
+	return list, nil
+}
+
+func (u *upload) add(store *bundle.Store, b *bundle.Bundle, p bundle.Part) error {
+	image, err := open(store, b, p)
+	if err != nil {
+		return err
+	}
+	entry, err := indexEntry(image)
+	u.images, u.entries = append(u.images, image), append(u.entries, entry)
+	return err
+}
+
+// registry is a client of the target.
+type registry struct {
+	pusher *remote.Pusher
+	puller *remote.Puller
+}
+
+// push uploads the images by digest and moves the tag last, so a failure leaves the tag unchanged. The repository then
+// exists when the tag is read; some registries deny access to a missing repository.
+func (r *registry) push(ctx context.Context, u upload) (Image, error) {
+	pushed := Image{Source: u.source, Target: u.tag.String()}
+	for i, image := range u.images {
+		if err := r.pusher.Push(ctx, u.tag.Digest(u.entries[i].Digest.String()), image); err != nil {
+			return pushed, err
+		}
+	}
+	existing, err := tagEntries(ctx, r.puller, u.tag)
+	// Earlier releases pushed only linux/amd64 and needed no permission to pull, so that push must still work.
+	pushed.Overwritten = Denied(err) && len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
+	if err != nil && !pushed.Overwritten {
+		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms, which needs permission to pull: %w",
+			err)
+	}
+	entries := merge(existing, u.entries)
+	var content remote.Taggable = u.images[0]
+	if len(entries) > 1 {
+		if content, err = newIndex(entries); err != nil {
+			return pushed, err
+		}
+	}
+	digest, err := partial.Digest(content)
+	if err != nil {
+		return pushed, err
+	}
+	pushed.Digest = digest.String()
+	for _, e := range entries {
+		pushed.Platforms = append(pushed.Platforms, platformOf(e))
+	}
+	pushed.Platforms = slices.Compact(pushed.Platforms)
+	return pushed, r.pusher.Push(ctx, u.tag, content)
 }
 
 // open finds an image through the bundle's index, because in the store's index the same name may refer to another
@@ -133,7 +213,7 @@ func open(store *bundle.Store, b *bundle.Bundle, p bundle.Part) (v1.Image, error
 	return index.Image(ofPart)
 }
 
-func (t Target) pusher() (*remote.Pusher, error) {
+func (t Target) connect() (*registry, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		return nil, err
@@ -148,7 +228,9 @@ func (t Target) pusher() (*remote.Pusher, error) {
 	if t.Username != "" {
 		login = remote.WithAuth(&authn.Basic{Username: t.Username, Password: t.Password})
 	}
-	return remote.NewPusher(remote.WithTransport(web), login)
+	pusher, pushErr := remote.NewPusher(remote.WithTransport(web), login)
+	puller, pullErr := remote.NewPuller(remote.WithTransport(web), login)
+	return &registry{pusher, puller}, errors.Join(pushErr, pullErr)
 }
 
 // noPlainHTTP blocks unencrypted requests. Without it, the registry library would send passwords in clear text to any

@@ -33,9 +33,9 @@ func TestPlainHTTPOnlyOnRequest(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		to := Target{Host: server.Listener.Addr().String(), PlainHTTP: plain, Username: "me"}
 		tag, _ := to.tag("image:1")
-		pusher, err := to.pusher()
+		r, err := to.connect()
 		if err == nil {
-			err = pusher.Push(t.Context(), tag, empty.Image)
+			err = r.pusher.Push(t.Context(), tag, empty.Image)
 		}
 		if asked.Load() != plain {
 			t.Errorf("with PlainHTTP %v, the server received a request: %v; %v", plain, asked.Load(), err)
