@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klauspost/compress/gzip"
+
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -22,15 +24,15 @@ type HostImage struct {
 	Name string `json:"name"` // "haproxy"
 	// Content is the digest of the image configuration, which does not depend on how the layers are compressed.
 	Content string `json:"content"`
-	// Layers lists the digests of zstd-compressed tar archives, starting with the lowest layer.
+	// Layers lists the digests of the image's layers, starting with the lowest.
 	Layers []string `json:"layers"`
 }
 
 // hostImagesDir is below /opt, because SELinux lets systemd run binaries there and /opt is rarely mounted noexec.
 const hostImagesDir = "/opt/kubewright/images"
 
-// maxHostLayer is the size limit of a compressed layer in bytes. Bundle layers are at most 10 MB.
-const maxHostLayer = 256 << 20
+// maxHostImage is the size limit of an image's compressed layers in bytes, which are held in memory.
+const maxHostImage = 256 << 20
 
 // Dir returns the root directory of the unpacked image.
 func (h HostImage) Dir() string {
@@ -91,53 +93,99 @@ func (h HostImage) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply unpacks all layers.
+// Apply merges the layers and writes the resulting files. It writes nothing unless all layers are intact and valid.
 func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	if err := env.Files.Mkdir(h.Dir(), resource.Attributes{Mode: 0o755}); err != nil {
-		return err
-	}
-	types := map[string]byte{".": tar.TypeDir}
-	for _, layer := range h.Layers {
-		if err := h.unpack(ctx, env, layer, types); err != nil {
-			return fmt.Errorf("unpacking image %s: %w", h.Name, err)
-		}
+	names, err := h.unpack(ctx, env)
+	if err != nil {
+		return fmt.Errorf("unpacking image %s: %w", h.Name, err)
 	}
 	if err := relabel(ctx, env, h.Dir()); err != nil {
 		return err
 	}
-	looks := map[string]string{}
-	for name := range types {
-		is, err := h.fingerprint(env, name)
-		if err != nil {
+	fingerprints := map[string]string{}
+	for _, name := range names {
+		if fingerprints[name], err = h.fingerprint(env, name); err != nil {
 			return err
 		}
-		looks[name] = is
 	}
-	return h.unpacked().Write(env, looks)
+	return h.unpacked().Write(env, fingerprints)
 }
 
-// unpack writes the files of a layer and adds their types to types, which also covers the lower layers.
-func (h HostImage) unpack(ctx context.Context, env *resource.Env, layer string, types map[string]byte) error {
-	blob, err := env.Blob(ctx, layer)
+// unpack writes the files of the image and returns their names.
+func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []string, err error) {
+	layers, err := h.fetch(ctx, env)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() { _ = blob.Close() }()
-	// Read the whole blob first: it is verified only at its end, and a unit may execute a file as soon as it is
-	// written.
-	verified, err := io.ReadAll(io.LimitReader(resource.Interruptible(ctx, blob), maxHostLayer+1))
+	tree := newImageTree()
+	if err := eachEntry(ctx, env, layers, func(at entryID, e *tar.Header, _ io.Reader) error {
+		return tree.add(at, e)
+	}); err != nil {
+		return nil, err
+	}
+	paths := map[entryID][]string{} // the paths of each regular file; more than one if it has hard links
+	err = tree.root.walk(".", func(name string, n *imageNode) error {
+		names = append(names, name)
+		to := path.Join(h.Dir(), name)
+		switch n.header.Typeflag {
+		case tar.TypeDir:
+			return env.Files.Mkdir(to, attributesOf(n.header))
+		case tar.TypeSymlink:
+			return env.Files.Link(n.header.Linkname, to)
+		}
+		paths[n.content] = append(paths[n.content], to)
+		return nil
+	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if len(verified) > maxHostLayer {
-		return fmt.Errorf("layer %s is larger than %d MiB", resource.ShortDigest(layer), maxHostLayer>>20)
+	return names, eachEntry(ctx, env, layers, func(at entryID, e *tar.Header, content io.Reader) error {
+		return writeCopies(env, paths[at], e, content)
+	})
+}
+
+// fetch returns the compressed layers. It reads them completely, because a blob is verified only at its end, and a unit
+// may execute a file as soon as it is written.
+func (h HostImage) fetch(ctx context.Context, env *resource.Env) (layers [][]byte, err error) {
+	left := maxHostImage
+	for _, digest := range h.Layers {
+		blob, err := env.Blob(ctx, digest)
+		if err != nil {
+			return nil, err
+		}
+		layer, err := io.ReadAll(io.LimitReader(resource.Interruptible(ctx, blob), int64(left)+1))
+		_ = blob.Close()
+		if err != nil {
+			return nil, err
+		}
+		if left -= len(layer); left < 0 {
+			return nil, fmt.Errorf("the layers are larger than %d MiB", maxHostImage>>20)
+		}
+		layers = append(layers, layer)
 	}
-	z, err := env.Decompressors.Open(bytes.NewReader(verified))
-	if err != nil {
-		return err
+	return layers, nil
+}
+
+// entryFunc handles one entry of a layer.
+type entryFunc func(at entryID, e *tar.Header, content io.Reader) error
+
+// eachEntry calls do for the entries of all layers, in order.
+func eachEntry(ctx context.Context, env *resource.Env, layers [][]byte, do entryFunc) error {
+	for i, layer := range layers {
+		archive, err := decompressLayer(env, layer)
+		if err == nil {
+			err = readEntries(tar.NewReader(resource.Interruptible(ctx, archive)), i, do)
+			_ = archive.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("layer %d: %w", i+1, err)
+		}
 	}
-	defer func() { _ = z.Close() }()
-	for t := tar.NewReader(resource.Interruptible(ctx, z)); ; {
+	return nil
+}
+
+func readEntries(t *tar.Reader, layer int, do entryFunc) error {
+	for at := (entryID{layer: layer}); ; at.index++ {
 		e, err := t.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -145,34 +193,52 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env, layer string, 
 		if err != nil {
 			return err
 		}
-		name := path.Clean(e.Name)
-		// a symlink could point outside the image
-		if !fs.ValidPath(name) || types[path.Dir(name)] != tar.TypeDir {
-			return fmt.Errorf("%q is not inside a directory of the image", e.Name)
-		}
-		if err := writeEntry(env, path.Join(h.Dir(), name), e, t); err != nil {
+		if err := do(at, e, t); err != nil {
 			return err
 		}
-		types[name] = e.Typeflag
 	}
 }
 
-// writeEntry writes one archive entry, owned by root, without group or world write permission and without setuid or
-// setgid bits.
-func writeEntry(env *resource.Env, to string, e *tar.Header, content io.Reader) error {
-	a := resource.Attributes{Mode: fs.FileMode(e.Mode & 0o755)}
-	switch e.Typeflag {
-	case tar.TypeDir:
-		return env.Files.Mkdir(to, a)
-	case tar.TypeSymlink:
-		return env.Files.Link(e.Linkname, to)
-	case tar.TypeReg:
-		if err := resource.RequireDiskSpace(env, path.Dir(to), e.Size, e.Name); err != nil {
+// decompressLayer returns the tar archive of a layer. It recognizes the compression by its magic number: built images
+// use zstd, and upstream's images gzip.
+func decompressLayer(env *resource.Env, layer []byte) (io.ReadCloser, error) {
+	switch r := bytes.NewReader(layer); {
+	case bytes.HasPrefix(layer, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+		return env.Decompressors.Open(r)
+	case bytes.HasPrefix(layer, []byte{0x1f, 0x8b}):
+		return gzip.NewReader(r)
+	default:
+		return io.NopCloser(r), nil
+	}
+}
+
+// attributesOf returns the attributes of an unpacked entry: owned by root, without group or world write permission and
+// without setuid or setgid bits.
+func attributesOf(e *tar.Header) resource.Attributes {
+	return resource.Attributes{Mode: fs.FileMode(e.Mode & 0o755)}
+}
+
+// writeCopies writes the content of a regular file to each of the paths.
+func writeCopies(env *resource.Env, paths []string, e *tar.Header, content io.Reader) error {
+	if len(paths) == 0 {
+		return nil
+	}
+	if err := resource.RequireDiskSpace(env, path.Dir(paths[0]), e.Size*int64(len(paths)), e.Name); err != nil {
+		return err
+	}
+	if err := env.Files.Write(paths[0], attributesOf(e), content); err != nil {
+		return err
+	}
+	for _, to := range paths[1:] {
+		first, err := env.Files.Open(paths[0])
+		if err != nil {
 			return err
 		}
-		return env.Files.Write(to, a, content)
+		if err := errors.Join(env.Files.Write(to, attributesOf(e), first), first.Close()); err != nil {
+			return err
+		}
 	}
-	return fmt.Errorf("%q is not a regular file, directory or symlink", e.Name)
+	return nil
 }
 
 // relabel applies the SELinux labels that the policy defines for the paths below dir. New files would otherwise inherit

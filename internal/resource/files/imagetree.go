@@ -1,0 +1,150 @@
+package files
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+const (
+	// Entries with these names delete one file, or all files of a directory, from the lower layers.
+	whiteoutPrefix = ".wh."
+	opaqueWhiteout = ".wh..wh..opq"
+
+	maxImageEntries  = 100_000 // in all layers together
+	maxImageSymlinks = 40      // followed in one path, as in Linux
+)
+
+// entryID locates an entry in the layers of an image.
+type entryID struct{ layer, index int }
+
+// imageTree is the file system that results from applying an image's layers in order (OCI image specification, "Image
+// Layer Filesystem Changeset"). No path in it passes through a symlink, so writing it cannot leave its directory.
+type imageTree struct {
+	root    *imageNode
+	entries int
+}
+
+// imageNode is a directory, a symlink or a regular file.
+type imageNode struct {
+	header   *tar.Header
+	content  entryID               // the entry with the content of a regular file
+	layer    int                   // the highest layer that has the node, or a file below it
+	children map[string]*imageNode // nil unless the node is a directory
+}
+
+func newImageTree() *imageTree { return &imageTree{root: implicitDirectory()} }
+
+// implicitDirectory returns a directory that has no entry of its own.
+func implicitDirectory() *imageNode {
+	return &imageNode{header: &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}, children: map[string]*imageNode{}}
+}
+
+// add applies an entry to the tree. Entries must be added in order.
+func (t *imageTree) add(at entryID, e *tar.Header) error {
+	if t.entries++; t.entries > maxImageEntries {
+		return fmt.Errorf("the image has more than %d entries", maxImageEntries)
+	}
+	if e.Typeflag == tar.TypeXGlobalHeader || path.Clean(e.Name) == "." {
+		return nil
+	}
+	dir, name, err := t.parent(e.Name, at.layer)
+	if err != nil {
+		return fmt.Errorf("%q: %w", e.Name, err)
+	}
+	if name == opaqueWhiteout {
+		for child := range dir.children {
+			dir.hide(child, at.layer)
+		}
+		return nil
+	}
+	if hidden, isWhiteout := strings.CutPrefix(name, whiteoutPrefix); isWhiteout {
+		dir.hide(hidden, at.layer)
+		return nil
+	}
+	n := &imageNode{header: e, content: at, layer: at.layer}
+	switch e.Typeflag {
+	case tar.TypeReg, tar.TypeSymlink:
+	case tar.TypeDir:
+		n.children = map[string]*imageNode{}
+		if old := dir.children[name]; old != nil && old.children != nil {
+			n.children = old.children
+		}
+	case tar.TypeLink:
+		targetDir, targetName, err := t.parent(e.Linkname, at.layer)
+		if err != nil {
+			return fmt.Errorf("%q is a hard link to %q: %w", e.Name, e.Linkname, err)
+		}
+		target := targetDir.children[targetName]
+		if target == nil || target.children != nil {
+			return fmt.Errorf("%q is a hard link to %q, which is not a file of the image", e.Name, e.Linkname)
+		}
+		n.header, n.content = target.header, target.content
+	default:
+		return fmt.Errorf("%q is not a regular file, directory or link", e.Name)
+	}
+	dir.children[name] = n
+	return nil
+}
+
+// parent returns the directory and the base name of a path that the given layer uses. It creates missing directories,
+// and follows symlinks with the image as the root directory.
+func (t *imageTree) parent(name string, layer int) (*imageNode, string, error) {
+	name = path.Clean(name)
+resolve:
+	for range maxImageSymlinks {
+		if !fs.ValidPath(name) || name == "." {
+			return nil, "", errors.New("the path leaves the image")
+		}
+		dir, parts := t.root, strings.Split(name, "/")
+		for i, part := range parts[:len(parts)-1] {
+			if dir.children[part] == nil {
+				dir.children[part] = implicitDirectory()
+			}
+			dir = dir.children[part]
+			switch target := dir.header.Linkname; {
+			case dir.header.Typeflag == tar.TypeSymlink && path.IsAbs(target):
+				name = path.Join(".", target, path.Join(parts[i+1:]...))
+				continue resolve
+			case dir.header.Typeflag == tar.TypeSymlink:
+				name = path.Join(path.Join(parts[:i]...), target, path.Join(parts[i+1:]...))
+				continue resolve
+			case dir.children == nil:
+				return nil, "", fmt.Errorf("%s is not a directory", part)
+			}
+			dir.layer = layer
+		}
+		return dir, parts[len(parts)-1], nil
+	}
+	return nil, "", fmt.Errorf("the path has more than %d symlinks", maxImageSymlinks)
+}
+
+// hide removes what the layers below the given layer have put at or below a child of the directory.
+func (n *imageNode) hide(name string, layer int) {
+	child := n.children[name]
+	if child == nil || child.layer < layer {
+		delete(n.children, name)
+		return
+	}
+	for below := range child.children {
+		child.hide(below, layer)
+	}
+}
+
+// walk calls do for the node, which has the given path, and then for all nodes below it in sorted order.
+func (n *imageNode) walk(name string, do func(name string, n *imageNode) error) error {
+	if err := do(name, n); err != nil {
+		return err
+	}
+	for _, child := range slices.Sorted(maps.Keys(n.children)) {
+		if err := n.children[child].walk(path.Join(name, child), do); err != nil {
+			return err
+		}
+	}
+	return nil
+}
