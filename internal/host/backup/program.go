@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -53,7 +54,7 @@ type program struct {
 func (p *Past) start(name string, args ...string) error {
 	c, output := command(context.Background(), p.dir, name, args...)
 	if err := c.Start(); err != nil {
-		return fmt.Errorf("starting %s: %w", name, err)
+		return output.explain(name, err)
 	}
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // best effort
 	running := &program{cmd: c, done: make(chan struct{})}
@@ -98,8 +99,23 @@ func (w *outputTail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// explain returns the error for a process that failed. A binary that cannot be run says nothing about the backup.
 func (w *outputTail) explain(name string, err error) error {
+	if cannotRun(err) {
+		return inconclusiveError{fmt.Errorf("%s is missing on this host or cannot be run (%w); \"kubewright plan\" "+
+			"shows how to install it", name, err)}
+	}
 	return fmt.Errorf("%s failed (%w): %s", name, err, w.last())
+}
+
+// cannotRun reports whether a binary failed to start, either directly or from a pulled bundle's wrapper script.
+func cannotRun(err error) bool {
+	const notExecutable, notFound = 126, 127 // exit codes of a POSIX shell
+	if exit, ran := errors.AsType[*exec.ExitError](err); ran {
+		return exit.ExitCode() == notExecutable || exit.ExitCode() == notFound
+	}
+	_, failed := errors.AsType[*fs.PathError](err)
+	return failed
 }
 
 // last returns the last lines of the output, joined into one line.
