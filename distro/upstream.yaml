@@ -11,7 +11,7 @@ kubernetes:
   images:
   - name: registry.k8s.io/kube-apiserver:${version}
     cosign: &promoter {identity: krel-trust@k8s-releng-prod.iam.gserviceaccount.com, issuer: "https://accounts.google.com"}
-    asked: [usr/local/bin/kube-apiserver]
+    binaries: [usr/local/bin/kube-apiserver] # control plane nodes test backups with it
   - name: registry.k8s.io/kube-controller-manager:${version}
     cosign: *promoter
     asked: [usr/local/bin/kube-controller-manager]

@@ -63,7 +63,13 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
 					"its public key to backup.recipients"})
 	}
-	programs, lacks := programs(cmp.Or(in.Leaves, in.Bundle)) // test backups with the version that took them
+	taking := cmp.Or(in.Leaves, in.Bundle) // test backups with the version that took them
+	programs, lacks := programs(taking)
+	if server, found := component.Program(taking, component.APIServerMember()); found {
+		programs = append(programs, server)
+	} else if len(taking.Members("kubernetes")) > 0 {
+		problems = append(problems, noAPIServer(in, taking))
+	}
 	if lacks != "" {
 		problems = append(problems,
 			plan.Finding{Message: fmt.Sprintf(
@@ -119,6 +125,18 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
+}
+
+// noAPIServer returns the finding for a bundle that an older Kubewright pulled without the kube-apiserver binary. It
+// blocks the stage of an upgrade that needs a tested backup.
+func noAPIServer(in component.Context, b *bundle.Bundle) plan.Finding {
+	f := plan.Finding{Blocks: in.Leaves != nil, Remedy: "Pull it again with " + b.Request().String() + ", then apply",
+		Message: "backups cannot be tested or opened: the bundle for Kubernetes " + b.Kubernetes +
+			" was pulled without the kube-apiserver binary"}
+	if in.Ahead != nil || in.Leaves != nil {
+		f.Message += ", and the second stage of the upgrade needs a tested backup"
+	}
+	return f
 }
 
 // noUpgradeBackup returns a warning that no backup will be taken before an upgrade that only a restore can undo. It

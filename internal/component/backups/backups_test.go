@@ -1,6 +1,8 @@
 package backups
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 const file = `apiVersion: kubewright.dev/v1alpha1
@@ -104,5 +108,48 @@ func TestCalendar(t *testing.T) {
 		if err != nil || got != c.want || longest != c.longest {
 			t.Errorf("calendar(%q) = %q, %v, %v; want %q, %v", c.schedule, got, longest, err, c.want, c.longest)
 		}
+	}
+}
+
+// pulledBundle returns a pulled bundle in which the program "kubernetes" has the given member binaries.
+func pulledBundle(version string, members ...string) *bundle.Bundle {
+	programs := []string{"kubernetes", "etcd", "etcdutl"}
+	for _, m := range members {
+		programs = append(programs, bundle.MemberName("kubernetes", m))
+	}
+	b := testBundle(programs...)
+	b.Kubernetes, b.Parts[0].Verified = version, "digests"
+	b.Parts[0].Blobs[0].Commands = []string{"kube-apiserver", "kubelet"}
+	return b
+}
+
+func TestPulledAPIServer(t *testing.T) {
+	complete, newer := pulledBundle("v1.36.8", "kubelet", "kube-apiserver"), pulledBundle("v1.37.3", "kubelet")
+	released := pulledBundle("v1.36.8", "kubelet")
+	for name, c := range map[string]struct {
+		in                      component.Context
+		installs, warns, blocks bool
+	}{
+		"complete":                 {in: component.Context{Bundle: complete}, installs: true},
+		"second stage":             {in: component.Context{Bundle: newer, Leaves: complete}, installs: true},
+		"older pull":               {in: component.Context{Bundle: released}, warns: true},
+		"older pull, second stage": {in: component.Context{Bundle: newer, Leaves: released}, warns: true, blocks: true},
+	} {
+		c.in.Cluster, c.in.Hosts, c.in.Executor = load(t, ""), map[string]facts.Host{"cp1": {}, "w1": {}}, "cp1"
+		c.in.Shared = map[string]string{credential.BackupKey: "x"}
+		steps, findings := Steps(c.in)
+		installs := slices.ContainsFunc(steps[0].Resources, func(r resource.Resource) bool {
+			p, _ := r.(files.Program)
+			return p.Path == "/usr/local/bin/kubernetes.d/kube-apiserver"
+		})
+		i := slices.IndexFunc(findings, func(f plan.Finding) bool {
+			return strings.Contains(f.Remedy, `"kubewright bundle pull --kubernetes v1.36.8"`)
+		})
+		if installs != c.installs || (i >= 0) != c.warns || c.warns && findings[i].Blocks != c.blocks {
+			t.Errorf("%s: installs kube-apiserver: %v; findings: %v", name, installs, findings)
+		}
+	}
+	if members := component.Members(complete, "kubernetes"); len(members) != 1 {
+		t.Errorf("every node gets %v; want only the kubelet", members)
 	}
 }
