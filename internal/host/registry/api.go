@@ -59,7 +59,8 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	case r.URL.Path == "/v2/":
 		reply(w, struct{}{})
 	default:
-		return apiError(http.StatusNotFound, "NAME_UNKNOWN", "unknown path")
+		// This includes the referrers API. ORAS clients use its fallback tag after any 404 except NAME_UNKNOWN.
+		return apiError(http.StatusNotFound, "UNSUPPORTED", "unknown path")
 	}
 	return nil
 }
@@ -150,7 +151,10 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 	slices.Sort(names)
 	last := r.URL.Query().Get("last")
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name <= last })
-	if n, _ := strconv.Atoi(r.URL.Query().Get("n")); n > 0 && n < len(names) {
+	switch n, err := strconv.Atoi(r.URL.Query().Get("n")); {
+	case err == nil && n == 0: // the specification requires an empty list and no Link header
+		names = names[:0]
+	case n > 0 && n < len(names):
 		names = names[:n]
 		w.Header().Set("Link", fmt.Sprintf(`<%s?n=%d&last=%s>; rel="next"`, r.URL.Path, n, url.QueryEscape(names[n-1])))
 	}
