@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -53,6 +54,9 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 			of = "etcd"
 		}
 		s.flags(of, o.Program, o.Field+".extraArgs", o.Args)
+	}
+	if s.emulated {
+		s.alphaAPIs(f.APIServer.ExtraArgs["runtime-config"])
 	}
 	s.config("kubelet", "kubelet.config", "KubeletConfiguration", f.Kubelet.Config)
 	if !f.KubeProxy.Disabled {
@@ -126,6 +130,34 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 			}
 		}
 	}
+}
+
+// alphaAPIs warns of the entries in the API server's --runtime-config that enable alpha APIs, which are unsupported
+// while it emulates an older version.
+func (s *settingsCheck) alphaAPIs(config string) {
+	for _, entry := range enabledAlphaAPIs(config) {
+		s.warn("apiServer.extraArgs.runtime-config", "Kubernetes does not support alpha APIs (%s) while emulating %s: "+
+			"objects that they store during the upgrade may not survive a rollback", entry, s.bundle.Kubernetes)
+	}
+}
+
+// enabledAlphaAPIs returns the keys of a --runtime-config value that enable alpha APIs. A key is GROUP/VERSION,
+// GROUP/VERSION/RESOURCE or a selector such as api/alpha, which overrides api/all. A key without a value enables.
+func enabledAlphaAPIs(config string) (keys []string) {
+	enabled := map[string]bool{}
+	for entry := range strings.SplitSeq(config, ",") {
+		key, value, _ := strings.Cut(entry, "=")
+		enabled[strings.TrimSpace(key)], _ = strconv.ParseBool(cmp.Or(strings.TrimSpace(value), "true"))
+	}
+	_, overridden := enabled["api/alpha"]
+	for _, key := range slices.Sorted(maps.Keys(enabled)) {
+		_, rest, _ := strings.Cut(key, "/")
+		version, _, _ := strings.Cut(rest, "/")
+		if enabled[key] && (strings.Contains(version, "alpha") || key == "api/all" && !overridden) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // gate checks a feature gate.

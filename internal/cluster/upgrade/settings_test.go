@@ -348,3 +348,25 @@ func TestUntestedPatch(t *testing.T) {
 		t.Errorf("got %+v; want one warning", got)
 	}
 }
+
+func TestAlphaAPIsWhileEmulating(t *testing.T) {
+	for config, want := range map[string]string{
+		"storage.k8s.io/v1alpha1=true,apps/v1=true": "storage.k8s.io/v1alpha1",
+		"a.io/v1beta1=true, a.io/v1alpha2/things":   "a.io/v1alpha2/things",
+		"api/alpha=true":               "api/alpha",
+		"api/all=true":                 "api/all",
+		"api/all=true,api/alpha=false": "",
+		"a.io/v1alpha1=false,alpha.io/v1=true,a.io/v1/alpha": "",
+	} {
+		for from, want := range map[string]string{"v1.36.8": want, "v1.37.3": ""} {
+			w := runningAt(t, from,
+				"kubernetesVersion: v1.37.3\napiServer: {extraArgs: {runtime-config: '"+config+"'}}\n")
+			w.Bundles = []*bundle.Bundle{{Kubernetes: "v1.37.3"}, {Kubernetes: "v1.36.8"}}
+			got := stateOf(w).CheckSettingsOnUpgradePath(contextOf(w, w.Bundles[0]), w.Bundles[0])
+			if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0].Blocks ||
+				!strings.Contains(got[0].Message, "("+want+") while emulating v1.36.8")) {
+				t.Errorf("%s from %s: got %v, want a warning of %q", config, from, got, want)
+			}
+		}
+	}
+}
