@@ -25,6 +25,9 @@ type NotFoundError struct {
 }
 
 func (e NotFoundError) Error() string {
+	if e.Request.Kubernetes == "" && e.Request.Platform == "" {
+		return fmt.Sprintf("no bundle found in %s; get one with %s, or import one", e.Dir, e.Request)
+	}
 	what := "a bundle for Kubernetes " + cmp.Or(e.Request.Kubernetes, "of any version")
 	if e.Request.Platform != "" {
 		what += " on " + e.Request.Platform

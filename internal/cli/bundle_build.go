@@ -30,6 +30,7 @@ Later builds reuse the packages of the first build. To get the newest packages, 
 Optional components (calico, cri-o, docker and registry) are added with --with. Later builds of the same Kubernetes
 version keep them until you pass --without.`,
 		Example: `  kubewright bundle build
+  kubewright bundle build --file cluster.yaml
   kubewright bundle build --kubernetes v1.36.4
   kubewright bundle build --with calico
   kubewright bundle build --update-packages`,
@@ -66,6 +67,7 @@ version keep them until you pass --without.`,
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
+	addNeedsFlag(c, &o)
 	return c
 }
 

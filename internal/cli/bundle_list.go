@@ -32,9 +32,8 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				return damaged
 			}
 			if len(list) == 0 && damaged == nil {
-				fmt.Fprintf(c.ErrOrStderr(),
-					"No bundles in %s. Get one with \"kubewright bundle pull\", \"kubewright bundle build\" or "+
-						"\"kubewright bundle import\".\n", store.Dir())
+				fmt.Fprintf(c.ErrOrStderr(), "No bundles in %s. Get one with %s, or build or import one.\n",
+					store.Dir(), store.Request())
 				return nil
 			}
 			if err := report.Bundles(c.OutOrStdout(), list); err != nil {

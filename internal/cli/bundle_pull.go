@@ -35,6 +35,7 @@ workstation's platform on Linux, and linux/amd64 on macOS.
 The new bundle replaces any stored bundle of the same version and platform, and keeps that bundle's optional
 components.`,
 		Example: `  kubewright bundle pull
+  kubewright bundle pull --file cluster.yaml
   kubewright bundle pull --kubernetes v1.36.8 --with calico
   kubewright bundle pull --platform linux/arm64
   kubewright bundle pull --mirror registry.k8s.io=https://harbor.example/k8s`,
@@ -83,5 +84,6 @@ components.`,
 	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
+	addNeedsFlag(c, &o.Options)
 	return c
 }

@@ -34,7 +34,7 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *clusterSession, in inp
 	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
 	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
 	if w.bundle, err = f.find(ctx, store, *version, in.saved); err != nil {
-		return err
+		return explainMissingBundle(err, w.cluster)
 	}
 	name := in.name
 	if in.saved != nil {
@@ -74,8 +74,7 @@ func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version st
 	if err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("no bundle found in %s; get one with \"kubewright bundle pull\", "+
-		"\"kubewright bundle build\" or \"kubewright bundle import\"", f.store)
+	return nil, bundle.NotFoundError{Request: store.Request(), Dir: store.Dir()}
 }
 
 // storeBlobs opens the blobs of a bundle store by digest.

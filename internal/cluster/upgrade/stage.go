@@ -323,11 +323,11 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 		return found, nil
 	}
 	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
+	request := wanted.Request()
+	request.Kubernetes, request.With, request.Build = "v"+like, w.Cluster.OptionalComponents(), false
 	return nil, []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,
 			wanted.Kubernetes),
-		Remedy: "Build it with \"kubewright bundle build --kubernetes v" + like +
-			"\", download it with \"kubewright bundle pull\" and the same flag, or import it with \"kubewright " +
-			"bundle import FILE\""}}
+		Remedy: "Get it with " + request.String() + ", or import it"}}
 }

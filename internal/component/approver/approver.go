@@ -37,7 +37,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kubewright-approver image",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	hosts, on := in.Cluster.With(v1alpha1.ControlPlane), controlPlanesOnly()
 	if in.Cluster.ControlPlane.Standalone {

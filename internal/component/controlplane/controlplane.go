@@ -141,7 +141,7 @@ func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
 				plan.Finding{Blocks: true,
 					Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s image",
 						b.Kubernetes, name),
-					Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
+					Remedy: component.Recreate(b)})
 		}
 		list[name] = image
 	}

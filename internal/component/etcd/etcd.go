@@ -107,7 +107,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the etcd image",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	var restored, members, formed []plan.Step
 	var problems []plan.Finding

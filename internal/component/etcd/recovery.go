@@ -92,9 +92,8 @@ func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.St
 	image, found := in.Bundle.Image("etcd")
 	if !found {
 		return plan.Step{},
-			fmt.Errorf("the bundle for Kubernetes %s does not contain the etcd image; rebuild it with \"kubewright "+
-				"bundle build\"",
-				in.Bundle.Kubernetes)
+			fmt.Errorf("the bundle for Kubernetes %s does not contain the etcd image; create it again with %s",
+				in.Bundle.Kubernetes, in.Bundle.Request())
 	}
 	own, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
 	if err != nil {

@@ -29,9 +29,8 @@ func restoreSteps(in Input) ([]plan.Step, error) {
 	program, found := component.Program(in.Bundle, name)
 	if !found {
 		return nil,
-			fmt.Errorf("the bundle for Kubernetes %s does not contain the %s binary; rebuild it with \"kubewright "+
-				"bundle build\"",
-				in.Bundle.Kubernetes, name)
+			fmt.Errorf("the bundle for Kubernetes %s does not contain the %s binary; create it again with %s",
+				in.Bundle.Kubernetes, name, in.Bundle.Request())
 	}
 	var steps []plan.Step
 	for _, h := range in.Etcd.Hosts {

@@ -46,7 +46,7 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s binary",
 				in.Bundle.Kubernetes, program.Name),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {

@@ -39,7 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			plan.Finding{Blocks: true,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kube-proxy image",
 					in.Bundle.Kubernetes),
-				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
+				Remedy: component.Recreate(in.Bundle)})
 	}
 	configuration, err := configuration(in)
 	if err != nil {

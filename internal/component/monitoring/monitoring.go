@@ -36,7 +36,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 			Message: fmt.Sprintf(
 				"monitoring needs the haproxy host image, which the bundle for Kubernetes %s does not contain",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\", or remove monitoring from the cluster file"}}
+			Remedy: component.Recreate(in.Bundle) + ", or remove monitoring from the cluster file"}}
 	}
 	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		if wanted(in.Cluster, h) {

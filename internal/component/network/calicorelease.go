@@ -59,12 +59,10 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 
 // Lacking returns a blocking finding if the cluster needs Calico from the bundle and the bundle does not contain it.
 func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
-	if _, has := b.Image("calico/node"); has || !c.Network.UsesCalico() || c.Network.Calico.Manifest != "" {
+	if _, has := b.Image("calico/node"); has || !slices.Contains(c.OptionalComponents(), "calico") {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true,
-		Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain Calico",
-		Remedy:  "Add it with \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with calico\""}}
+	return []plan.Finding{component.Lacks(c, b, "Calico")}
 }
 
 func readRelease(manifest []byte) (calicoRelease, error) {

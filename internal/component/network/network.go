@@ -104,7 +104,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		var err error
 		if objects, err = p.objects(in); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
-				Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+				Remedy: component.Recreate(in.Bundle)}}
 		}
 	}
 	steps, problems := calicoSteps(in)

@@ -57,9 +57,7 @@ func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
 	if _, has := b.Program(distribution); has || !c.HasRegistry() {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true,
-		Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain the registry",
-		Remedy:  "Add it with \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with registry\""}}
+	return []plan.Finding{component.Lacks(c, b, "the registry")}
 }
 
 // leaving returns a warning about the images on each registry host that was removed from the cluster file.

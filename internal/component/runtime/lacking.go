@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -13,12 +14,8 @@ import (
 func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
 	var list []plan.Finding
 	for _, name := range []string{v1alpha1.CRIO, v1alpha1.Docker} {
-		uses := func(h v1alpha1.Host) bool { return c.HasKubelet(h) && c.RuntimeOf(h).Name == name }
-		if !slices.Contains(b.Optional, name) && slices.ContainsFunc(c.Hosts, uses) {
-			list = append(list, plan.Finding{Blocks: true,
-				Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain " + name,
-				Remedy: "Add it with \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with " + name +
-					"\""})
+		if !slices.Contains(b.Optional, name) && slices.Contains(c.OptionalComponents(), name) {
+			list = append(list, component.Lacks(c, b, name))
 		}
 	}
 	return list

@@ -118,7 +118,7 @@ func parts(in component.Context, e engine) (programs []resource.Resource, pause 
 			plan.Finding{Blocks: true,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s", b.Kubernetes,
 					what),
-				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
+				Remedy: component.Recreate(b)})
 	}
 	for _, name := range e.programs {
 		p, found := component.Program(b, name)

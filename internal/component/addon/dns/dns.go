@@ -39,10 +39,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	corefile, problems := corefile(in)
-	problems = append(problems, missingPlugins(corefile, image)...)
+	problems = append(problems, missingPlugins(corefile, in.Bundle)...)
 	values := map[string]any{
 		"image": image.Name, "corefile": corefile, "replicas": in.Cluster.Addons.CoreDNS.Replicas,
 		"annotations": annotations(in),

@@ -16,10 +16,12 @@ func omittedPlugins() []string {
 
 // missingPlugins returns a blocking finding for each use of a plugin that the image lacks, because CoreDNS would fail
 // to start. A pulled image is the upstream image and has all plugins.
-func missingPlugins(corefile string, image bundle.Part) []plan.Finding {
-	if image.Verified != "" {
+func missingPlugins(corefile string, b *bundle.Bundle) []plan.Finding {
+	if b.Pulled() {
 		return nil
 	}
+	pull := b.Request()
+	pull.Build = false
 	var problems []plan.Finding
 	depth := 0
 	for i, line := range strings.Split(corefile, "\n") {
@@ -34,7 +36,7 @@ func missingPlugins(corefile string, image bundle.Part) []plan.Finding {
 				problems = append(problems, plan.Finding{Blocks: true,
 					Message: fmt.Sprintf("addons.coreDNS.corefile, line %d: CoreDNS in this bundle does not include "+
 						"the plugin %s", i+1, word),
-					Remedy: `Remove the plugin, or use the upstream CoreDNS image from "kubewright bundle pull"`})
+					Remedy: "Remove the plugin, or use the upstream CoreDNS image from " + pull.String()})
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the metrics-server image",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	replicas := in.Cluster.Addons.MetricsServer.Replicas
 	values := map[string]any{

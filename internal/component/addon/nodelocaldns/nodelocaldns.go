@@ -25,7 +25,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
-			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
+			Remedy: component.Recreate(in.Bundle)}}
 	}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]

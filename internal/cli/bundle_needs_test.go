@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+)
+
+// bundleOptions passes arguments to the real command line parser, and returns the command and the options that it would
+// run with.
+func bundleOptions(t *testing.T, args ...string) (got string, err error) {
+	t.Helper()
+	root := newRoot(dependencies{})
+	c, _, err := root.Find(args)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		got = strings.Join([]string{c.Name(), c.Flag("kubernetes").Value.String(), c.Flag("with").Value.String(),
+			c.Flag("store").Value.String()}, " ")
+		return nil
+	}
+	root.SetArgs(args)
+	err = root.Execute()
+	return got, err
+}
+
+// shellArguments returns the arguments of a command line as a shell splits them.
+func shellArguments(t *testing.T, command string) []string {
+	t.Helper()
+	out, err := exec.Command("sh", "-c", `printf '%s\n' `+command).Output()
+	if err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+	return strings.Split(strings.TrimSpace(string(out)), "\n")[1:]
+}
+
+func writeOneHostFile(t *testing.T, more string) {
+	t.Helper()
+	if err := os.WriteFile("cluster.yaml", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n"+
+		"hosts:\n- {name: c1, address: 192.0.2.1, roles: [control-plane]}\n"+more), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The command that plan and apply print for a missing bundle has the same effect as --file. The store is empty, so no
+// host is contacted.
+func TestMissingBundleCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	printed := regexp.MustCompile(`"(kubewright bundle .*?)"`)
+	for more, want := range map[string]string{
+		"": "pull  []",
+		"kubernetesVersion: v1.36.8\nnetwork: {policy: true}\n":                           "pull v1.36.8 [calico]",
+		"kubernetesVersion: v1.37.3\nnetwork: {plugin: calico}\nruntime: {name: cri-o}\n": "build v1.37.3 [calico,cri-o]",
+		"- {name: w1, address: 192.0.2.2, roles: [worker], runtime: {name: docker}}\n":    "build  [docker]",
+	} {
+		writeOneHostFile(t, more)
+		for _, store := range []string{bundle.DefaultDir(), filepath.Join(t.TempDir(), "Ann's $store")} {
+			for _, command := range [][]string{{"plan"}, {"apply", "--yes"}} {
+				_, err := runCLI(append(command, "--store", store)...)
+				if err == nil || !printed.MatchString(err.Error()) {
+					t.Fatalf("%s with %q: %v", command, more, err)
+				}
+				args := shellArguments(t, printed.FindStringSubmatch(err.Error())[1])
+				for _, args := range [][]string{args, {"bundle", args[1], "-f", "cluster.yaml", "--store", store}} {
+					if got, err := bundleOptions(t, args...); err != nil || got != want+" "+store {
+						t.Errorf("%q: got %q, %v; want %q", args, got, err, want+" "+store)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestRequestIsAValidCommand(t *testing.T) {
+	for verb, build := range map[string]bool{"pull": false, "build": true} {
+		r := bundle.Request{Kubernetes: "v1.37.3", Platform: "linux/arm64", With: []string{"calico", "registry"},
+			Store: "/a b", Build: build}
+		got, err := bundleOptions(t, shellArguments(t, r.Command())...)
+		if want := verb + " v1.37.3 [calico,registry] /a b"; err != nil || got != want {
+			t.Errorf("%s: got %q, %v; want %q", r, got, err, want)
+		}
+	}
+}
+
+func TestBundleFileFlag(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeOneHostFile(t, "kubernetesVersion: v1.36.8\nnetwork: {plugin: calico}\n")
+	for flags, want := range map[string]string{
+		"": "pull  [] s", // cluster.yaml is not read by default
+		"--file cluster.yaml --kubernetes v1.37.3 --with registry": "pull v1.37.3 [registry,calico] s",
+		"--file cluster.yaml --without calico":                     "the cluster file needs calico",
+		"--file none.yaml":                                         "none.yaml: no such file",
+	} {
+		got, err := bundleOptions(t, strings.Fields("bundle pull --store s "+flags)...)
+		if got != want && (exitCode(err) != exitUsage || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got %q, %v; want %q", flags, got, err, want)
+		}
+	}
+}
