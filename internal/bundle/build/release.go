@@ -135,7 +135,8 @@ func readRelease(file string) (Release, error) {
 // choose returns the release with the given version, or the newest release if version is empty.
 func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
-		if version != "" && r.Kubernetes != version {
+		// A minor version such as v1.36 selects its newest patch.
+		if version != "" && r.Kubernetes != version && semver.MajorMinor(r.Kubernetes) != version {
 			continue
 		}
 		if !slices.Contains(r.Platforms, platform) {
