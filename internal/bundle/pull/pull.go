@@ -210,8 +210,10 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 			}
 		}
 		if !known {
-			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use "+
-				"\"kubewright bundle build --kubernetes %s --with %[1]s\"", c.Name(), release.Kubernetes)
+			instead := p.store.Request()
+			instead.Kubernetes, instead.Platform, instead.With, instead.Build = release.Kubernetes, p.Platform, p.With, true
+			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use %s",
+				c.Name(), instead)
 		}
 		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err

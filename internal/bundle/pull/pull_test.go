@@ -162,8 +162,8 @@ func TestPull(t *testing.T) {
 	checkError(t, store.Unpack(t.Context(), b, bundle.Programs, root), "")
 	for command, want := range map[string]string{
 		"usr/local/bin/kubelet 'a  b'": "kubelet a  b", "usr/local/bin/kubernetes kube-proxy -x": "kube-proxy -x",
-		"usr/local/bin/kube-apiserver": "kube-apiserver is not among", "opt/cni/bin/cni bridge": "bridge v",
-		"usr/local/bin/etcdutl": "etcdutl",
+		"usr/local/bin/kube-scheduler": "kube-scheduler is not among", "opt/cni/bin/cni bridge": "bridge v",
+		"usr/local/bin/etcdutl": "etcdutl", "usr/local/bin/kube-apiserver -x": "kube-apiserver -x",
 	} {
 		if out, _ := exec.Command("sh", "-c", root+"/"+command).CombinedOutput(); !bytes.HasPrefix(out, []byte(want)) {
 			t.Errorf("%s printed %s", command, out)
