@@ -151,7 +151,10 @@ tests:
     covers: [bundle, test/e2e/bundle_machine_test.go]
   - name: TestPulledBundle
     needs: [bundles]
-    covers: [bundle, runtime, test/e2e/pull_test.go]
+    covers: [bundle, runtime, backup, internal/resource/files, internal/component/addon, test/e2e/pull_test.go]
+  - name: TestPulledUpgrade
+    needs: [older]
+    covers: [bundle, backup, internal/cluster/upgrade, test/e2e/pull_test.go]
 
   # Hosts
   - name: TestDistributions

@@ -378,7 +378,7 @@ func TestLaunch(t *testing.T) {
 			f.machines(t, "limit", l.machine, slow)
 			done := make(chan error, 1)
 			go func() {
-				_, err := agent.Launch(t.Context(), c, 
+				_, err := agent.Launch(t.Context(), c,
 					agent.LaunchOptions{Host: l.machine, Binaries: agent.BinariesOf(l.binary)})
 				done <- err
 			}()

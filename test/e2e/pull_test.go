@@ -19,8 +19,11 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // repacked converts a built bundle to upstream's release format, with a separate binary for each command, also in
@@ -85,25 +88,21 @@ func serveUpstream(t *testing.T, built bundle.Bundle, dir string) (*pulltest.Ups
 	}
 }
 
-// pullInto pulls a bundle into a new store, with an interruption. It first copies the Debian packages that a build
-// collected, so that only the test's servers are contacted.
+// pullInto pulls a bundle into a new store, with an interruption.
 func pullInto(t *testing.T, dir string) {
 	built := showJSON(t)
 	u, pull := serveUpstream(t, built, dir)
-	says := func(cmd *exec.Cmd, code int, want string) {
+	debian := "--mirror=" + debiantest.Mirror(t)
+	says := func(cmd *exec.Cmd, want string) {
 		t.Helper()
 		start := time.Now()
 		out, err := cmd.CombinedOutput()
-		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
-			t.Fatalf("pull: %v; want exit code %d and %q\n%s", err, code, want, out)
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("pull: %v; want %q\n%s", err, want, out)
 		}
 		t.Logf("%5.1fs  pull, with %.1fs of CPU\n%s", time.Since(start).Seconds(),
 			(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), out)
 	}
-	says(pull(), 1, "--packages-from")
-	must(t, "rm", "-r", dir+"/unfinished", dir+"/blobs")
-	must(t, "sh", "-ec", `cd "$0"; cp --parents -t "$1" builds/debian-12-*.json $(grep -h '"digest"' \
-		builds/debian-12-*.json | grep -oE '[0-9a-f]{64}' | sort -u | sed s,^,blobs/sha256/,)`, store(t), dir)
 
 	// Kill the pull during its first download, so that the next one takes nearly as long as a complete pull.
 	const first = 1234567
@@ -121,7 +120,7 @@ func pullInto(t *testing.T, dir string) {
 		<-r.Context().Done()
 		panic(http.ErrAbortHandler)
 	})
-	killed := pull()
+	killed := pull(debian)
 	if err := killed.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -133,19 +132,20 @@ func pullInto(t *testing.T, dir string) {
 	})
 	_ = killed.Process.Kill()
 	_ = killed.Wait()
-	says(pull(), 0, "cosign signature by "+pulltest.Staging)
+	says(pull(debian), "cosign signature by "+pulltest.Staging)
 	if !resumed.Load() {
 		t.Error("the download did not resume at its last byte")
 	}
 	before := showJSON(t, "--store", dir).Digest
 	must(t, "rm", "-r", dir+"/builds")
-	says(pull("--packages-from", built.Kubernetes), 0, "host-haproxy")
+	says(pull("--packages-from", built.Kubernetes), "host-haproxy")
 	if showJSON(t, "--store", dir).Digest != before {
 		t.Error("a second pull gives another bundle")
 	}
 }
 
-// TestPulledBundle creates a cluster from a pulled bundle, switches it to the built bundle and back, and resets it.
+// TestPulledBundle creates a cluster from a pulled bundle, uses its DNS cache and tests a backup. It then switches the
+// cluster to the built bundle and back, and resets it.
 func TestPulledBundle(t *testing.T) {
 	built, pulled := filepath.Dir(filepath.Dir(store(t))), t.TempDir()
 	if !t.Run("pull", func(t *testing.T) { pullInto(t, pulled+"/kubewright/bundles") }) {
@@ -159,7 +159,7 @@ func TestPulledBundle(t *testing.T) {
 		runs := func(data, kubelet string) {
 			t.Helper()
 			t.Setenv("XDG_DATA_HOME", data)
-			s.applyWith(t, "")
+			s.applyWith(t, "addons: {nodeLocalDNS: {enabled: true}}")
 			if got := s.on(t, "m2", "readlink /proc/$(systemctl show -P MainPID kubelet)/exe"); got != kubelet {
 				t.Errorf("the kubelet is %s, want %s", got, kubelet)
 			}
@@ -173,17 +173,59 @@ func TestPulledBundle(t *testing.T) {
 		s.eventually(t, "the approver approves", kubectl+"get csr -o jsonpath={..reason}", "InInventory")
 		s.eventually(t, "the kubelet serves", kubectl+"get --raw /api/v1/nodes/m2/proxy/healthz", "ok")
 		s.kube(t, "taint node m1 node-role.kubernetes.io/control-plane-")
-		s.connected(t, "m1", "m2")
+		// The first Pod resolves names. It would fall back to the cluster DNS, so check that the cache answered.
+		node := s.connected(t, "m1", "m2")[2]
+		s.on(t, node, fmt.Sprintf(`bash -ec 'exec 3<>/dev/tcp/127.0.0.1/%d; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; `+
+			`grep "^coredns_dns_responses_total.*NOERROR" <&3'`, v1alpha1.DNSCacheMetricsPort))
 		s.kube(t, "delete -f /root/workload.yaml --wait=false")
 
+		s.must(t, "backup", "now")
+		mentions(t, s.must(t, "backup", "test"), "Restore test passed")
+		s.on(t, "m2", "test ! -e /usr/local/bin/kubernetes.d/kube-apiserver") // only control plane nodes need it
+
 		runs(built, "/usr/local/bin/kubernetes")
-		if left := s.try(t, "m2", "find /usr/local/bin/*.d /opt/cni/bin/*.d -type f").Stdout; left != "" {
+		if left := s.try(t, "m1", "find /usr/local/bin/*.d /opt/cni/bin/*.d -type f").Stdout; left != "" {
 			t.Errorf("upstream binaries were not removed:\n%s", left)
 		}
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
 		s.must(t, "reset", "--all", "--yes")
-		if left := s.try(t, "m2", "find /usr/local/bin/kube* /opt/cni").Stdout; left != "" {
+		if left := s.try(t, "m1", "find /usr/local/bin/kube* /opt/cni").Stdout; left != "" {
 			t.Errorf("reset leaves:\n%s", left)
 		}
 	})
+}
+
+// TestPulledUpgrade upgrades a one-node cluster from a pulled bundle to the pulled bundle of the next minor version.
+// The second stage starts only after a backup has passed its test.
+func TestPulledUpgrade(t *testing.T) {
+	older, newer := minors(t, 1)
+	data, debian := t.TempDir(), "--mirror="+debiantest.Mirror(t)
+	for _, version := range []string{older, newer} {
+		if !t.Run("pull "+version, func(t *testing.T) { // a subtest frees the server's memory when it ends
+			_, pull := serveUpstream(t, showJSON(t, version), data+"/kubewright/bundles")
+			if out, err := pull(debian).CombinedOutput(); err != nil {
+				t.Fatalf("bundle pull: %v\n%s", err, out)
+			}
+		}) {
+			return
+		}
+	}
+	t.Setenv("XDG_DATA_HOME", data)
+	f := newFixture(t, "pulledup")
+	f.machines(t, "up", "--count", "1")
+	o := newOperator(t, f, "")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+		o.fileWith(t, map[string]string{"control-plane, worker": "m1"})+"kubernetesVersion: "+older+"\n")
+	o.staged(t)
+
+	o.setVersion(t, older, newer)
+	o.staged(t)
+	o.eventually(t, "the node to run "+newer, kubectl+"get nodes --no-headers | grep -w Ready", newer)
+	o.planEmpty(t)
+	if saved := o.listBackups(t); !slices.ContainsFunc(saved, func(b operation.KeptBackup) bool {
+		return b.Kubernetes == older && b.Good()
+	}) {
+		t.Errorf("there is no tested backup of %s: %+v", older, saved)
+	}
+	mentions(t, o.on(t, "m1", "/usr/local/bin/kubernetes.d/kube-apiserver --version"), newer)
 }
