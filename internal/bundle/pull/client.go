@@ -69,7 +69,10 @@ func advise(err error) (advice string, transient bool) {
 		return "; specify the CA of the mirror or proxy with --ca-file", false
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return "; specify a --mirror that allows anonymous downloads", false
-	case answered && status < 500 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout:
+	case status == http.StatusTooManyRequests:
+		return "; the server's rate limit was reached, possibly by other users of the same IP address. Pull again " +
+			"later, which resumes the download, or specify a --mirror", true
+	case answered && status < 500 && status != http.StatusRequestTimeout:
 		return "; specify a --mirror that has the file, or use \"kubewright bundle build\"", false
 	}
 	return "; check the network and HTTPS_PROXY, or specify a --mirror. The next pull resumes the download", true
@@ -86,12 +89,13 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 		if failed++; further {
 			failed = 0
 		}
-		if advice, passing := advise(err); !passing || failed == tries {
+		asked, _ := errors.AsType[retryAfterError](err)
+		if advice, passing := advise(err); !passing || failed == tries || asked.wait > maxRetryAfter {
 			return fmt.Errorf("downloading %s: %w%s", address, err, advice)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(c.pause * time.Duration(failed*failed)):
+		case <-time.After(max(asked.wait, c.pause*time.Duration(failed*failed))):
 		}
 	}
 }
@@ -129,7 +133,7 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 	}
 	defer func() { _ = r.Body.Close() }()
 	if r.StatusCode != http.StatusOK && r.StatusCode != http.StatusPartialContent {
-		return statusError(r.StatusCode)
+		return responseError(r, time.Now())
 	}
 	err = read(r, progressReader{r.Body, func(n int) { timer.Reset(c.stall); c.received.Add(int64(n)) }})
 	return cmp.Or(context.Cause(ctx), err) // after a cancellation, a truncated response may look complete
@@ -202,7 +206,7 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 		Token       string
 		AccessToken string `json:"access_token"`
 	}
-	if err = statusError(r.StatusCode); r.StatusCode == http.StatusOK {
+	if err = responseError(r, time.Now()); r.StatusCode == http.StatusOK {
 		err = json.NewDecoder(io.LimitReader(r.Body, maxDocument)).Decode(&answer)
 	}
 	if err != nil {

@@ -121,3 +121,29 @@ func TestBadAnswers(t *testing.T) {
 	downloadSample(t, newStore(t), "anonymous", status(401), withRanges)
 	downloadSample(t, newStore(t), "--mirror that has the file", status(404), withRanges)
 }
+
+func TestRateLimit(t *testing.T) {
+	limited := func(wait string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", wait)
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}
+	start := time.Now()
+	downloadSample(t, newStore(t), "", limited("1"), withRanges)
+	if waited := time.Since(start); waited < time.Second {
+		t.Errorf("retried after %s, although the server asked for 1s", waited)
+	}
+	downloadSample(t, newStore(t), "retry after 6h0m0s); the server's rate limit", limited("21600"), withRanges)
+	downloadSample(t, newStore(t), "Too Many Requests; the server's rate limit", status(429))
+}
+
+func TestRetryAfter(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	for header, want := range map[string]time.Duration{"": 0, "30": 30 * time.Second, "-1": 0, "soon": 0,
+		"99999999999999999999": 0, "Thu, 01 Jan 2026 12:01:00 GMT": time.Minute, "Thu, 01 Jan 2026 11:00:00 GMT": 0} {
+		if got := retryAfter(header, now); got != want {
+			t.Errorf("%q: got %s, want %s", header, got, want)
+		}
+	}
+}
