@@ -101,17 +101,24 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 }
 
 // document downloads a small file into memory.
-func (c *client) document(ctx context.Context, address, accept string) (content []byte, err error) {
+func (c *client) document(ctx context.Context, address, accept string) ([]byte, error) {
+	content, _, err := c.documentAndURL(ctx, address, accept)
+	return content, err
+}
+
+// documentAndURL is like document, and also returns the URL that served the file, after any redirects.
+func (c *client) documentAndURL(ctx context.Context, address, accept string) (content []byte, at *url.URL, err error) {
 	h := http.Header{"Accept": {accept}}
 	err = c.retry(ctx, address, func() (bool, error) {
-		return false, c.get(ctx, address, h, func(_ *http.Response, body io.Reader) error {
+		return false, c.get(ctx, address, h, func(r *http.Response, body io.Reader) error {
+			at = r.Request.URL
 			if content, err = io.ReadAll(io.LimitReader(body, maxDocument+1)); len(content) > maxDocument {
 				return finalError{fmt.Errorf("the response is larger than %d bytes%s", maxDocument, adviceIfChanged)}
 			}
 			return err
 		})
 	})
-	return content, err
+	return content, at, err
 }
 
 // get makes one request and passes a successful response to read. It cancels the request if the server stalls.

@@ -85,7 +85,7 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	name, _, _ := strings.Cut(i.Name, ":")
 	why := errors.New("upstream signs it, but the signature is missing")
 	for _, l := range layers {
-		content, _, err := r.read(ctx, "blobs", l.Digest.String())
+		content, err := r.readSignature(ctx, l)
 		switch {
 		case err != nil:
 			return "", signatureDownloadError(i.Name, err)

@@ -355,6 +355,29 @@ func TestRefusals(t *testing.T) {
 	runPull(t, newStore(t), o, "is signed by")
 }
 
+// From Google Cloud, registry.k8s.io serves blobs from the client's region, which has no signatures.
+func TestSignaturesInOneRegion(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	inCentralRegion := func(change func([]byte) []byte) pulltest.Change {
+		return func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
+			switch {
+			case !bytes.Contains(content, []byte("cosign container image signature")):
+				return content
+			case strings.HasPrefix(r.URL.Path, pulltest.CentralRegion):
+				return change(slices.Clone(content))
+			}
+			return nil
+		}
+	}
+	store := newStore(t)
+	u.Set(inCentralRegion(flipped))
+	runPull(t, store, o, "its digest is")
+	u.Set(inCentralRegion(missing))
+	runPull(t, store, o, "the signature is missing")
+	u.Set(inCentralRegion(slices.Clone))
+	runPull(t, store, o, "")
+}
+
 func TestOptions(t *testing.T) {
 	_, good := serve(t, releases(t)[0])
 	for want, change := range map[string]func(*Options){

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -23,7 +24,15 @@ type manifest struct {
 	Config            v1.Descriptor
 	Layers, Manifests []v1.Descriptor
 
-	digest v1.Hash
+	digest   v1.Hash
+	servedBy string // API URL of the repository that served the manifest, after any redirects; empty if unknown
+}
+
+// object is a manifest or a small blob that was downloaded from a repository.
+type object struct {
+	content []byte
+	digest  v1.Hash
+	url     *url.URL // after any redirects
 }
 
 const manifestTypes = string(types.OCIImageIndex + "," + types.OCIManifestSchema1 + "," + types.DockerManifestList +
@@ -31,44 +40,71 @@ const manifestTypes = string(types.OCIImageIndex + "," + types.OCIManifestSchema
 
 // read downloads a small object from the API endpoint named by kind, such as "blobs". If reference is a digest, read
 // verifies the content against it.
-func (r *repository) read(ctx context.Context, kind, reference string) ([]byte, v1.Hash, error) {
+func (r *repository) read(ctx context.Context, kind, reference string) (c object, err error) {
 	address := r.address + "/" + kind + "/" + reference
-	content, err := r.document(ctx, address, manifestTypes+",*/*")
-	if err != nil {
-		return nil, v1.Hash{}, err
+	if c.content, c.url, err = r.documentAndURL(ctx, address, manifestTypes+",*/*"); err != nil {
+		return c, err
 	}
-	digest, _, err := v1.SHA256(bytes.NewReader(content))
-	if kind != "referrers" && strings.Contains(reference, ":") && digest.String() != reference {
-		err = verificationError(address, fmt.Errorf("its digest is %s", digest))
+	c.digest, _, err = v1.SHA256(bytes.NewReader(c.content))
+	if kind != "referrers" && strings.Contains(reference, ":") && c.digest.String() != reference {
+		err = verificationError(address, fmt.Errorf("its digest is %s", c.digest))
 	}
-	return content, digest, err
+	return c, err
 }
 
 func (r *repository) manifest(ctx context.Context, kind, reference string) (m manifest, err error) {
-	var content []byte
-	if content, m.digest, err = r.read(ctx, kind, reference); err != nil {
+	c, err := r.read(ctx, kind, reference)
+	if err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(content, &m); err != nil {
+	if err := json.Unmarshal(c.content, &m); err != nil {
 		return m, verificationError(r.address+"/"+kind+"/"+reference, fmt.Errorf("invalid manifest: %q", err.Error()))
+	}
+	m.digest = c.digest
+	if repository, found := strings.CutSuffix(c.url.EscapedPath(), "/"+kind+"/"+reference); found {
+		m.servedBy = c.url.Scheme + "://" + c.url.Host + repository
 	}
 	return m, nil
 }
 
+// signatureLayer is a layer that holds a signature or an attestation.
+type signatureLayer struct {
+	v1.Descriptor
+	listedBy string // the field servedBy of its manifest
+}
+
+// readSignature downloads a signature layer. registry.k8s.io keeps signatures in one region and redirects requests for
+// their manifests there, but sends blob requests from Google Cloud to the client's own region. So if the blob is
+// missing, readSignature asks the repository that served the manifest. The digest is verified in both cases.
+func (r *repository) readSignature(ctx context.Context, l signatureLayer) ([]byte, error) {
+	c, err := r.read(ctx, "blobs", l.Digest.String())
+	if errors.Is(err, errNotFound) && l.listedBy != "" && l.listedBy != r.address {
+		c, err = (&repository{r.client, l.listedBy}).read(ctx, "blobs", l.Digest.String())
+	}
+	return c.content, err
+}
+
 // signatures returns the signature layers that cosign pushed for a digest.
-func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]v1.Descriptor, error) {
+//
+// It ignores signatures in cosign's newer format, which are referrers. They do not state the name of the image, so a
+// mirror could substitute any other image of the same signer.
+func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]signatureLayer, error) {
 	m, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex+".sig")
-	return m.Layers, err
+	var layers []signatureLayer
+	for _, l := range m.Layers {
+		layers = append(layers, signatureLayer{l, m.servedBy})
+	}
+	return layers, err
 }
 
 // attestations returns the Sigstore bundles that refer to a digest. Registries without the referrers API, such as
 // ghcr.io, list them under a tag instead, and mirrors of those registries may too.
-func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]v1.Descriptor, error) {
+func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]signatureLayer, error) {
 	index, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex)
 	if errors.Is(err, errNotFound) {
 		index, err = r.manifest(ctx, "referrers", of.String())
 	}
-	var layers []v1.Descriptor
+	var layers []signatureLayer
 	for _, d := range index.Manifests {
 		m, err := r.manifest(ctx, "manifests", d.Digest.String())
 		if err != nil {
@@ -76,7 +112,7 @@ func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]v1.Descrip
 		}
 		if len(m.Layers) == 1 &&
 			strings.HasPrefix(string(m.Layers[0].MediaType), "application/vnd.dev.sigstore.bundle") {
-			layers = append(layers, m.Layers[0])
+			layers = append(layers, signatureLayer{m.Layers[0], m.servedBy})
 		}
 	}
 	return layers, err

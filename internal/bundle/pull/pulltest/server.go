@@ -27,6 +27,9 @@ import (
 // ProxiedHost is a host name for the server that is reachable only through Proxy.
 const ProxiedHost = "mirror.test"
 
+// CentralRegion is the path prefix to which registry.k8s.io redirects requests for the manifests of signatures.
+const CentralRegion = "/us-central1"
+
 // Upstream serves files as /ORIGIN/PATH, and repositories as /v2/ORIGIN/NAME.
 type Upstream struct {
 	Sigstore
@@ -101,6 +104,8 @@ func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 	case m != nil && m[2] != "blobs":
 		u.serve(w, r)
+	case strings.HasPrefix(r.URL.Path, "/v2/registry.k8s.io/") && strings.HasSuffix(r.URL.Path, ".sig"):
+		http.Redirect(w, r, u.objects+CentralRegion+r.URL.Path+"?signature=secret", http.StatusTemporaryRedirect)
 	default:
 		http.Redirect(w, r, u.objects+r.URL.Path+"?signature=secret", http.StatusTemporaryRedirect)
 	}
@@ -108,7 +113,7 @@ func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 
 func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 	u.mu.Lock()
-	content, change := u.content[r.URL.Path], u.change
+	content, change := u.content[strings.TrimPrefix(r.URL.Path, CentralRegion)], u.change
 	u.mu.Unlock()
 	var m struct{ MediaType string }
 	if strings.Contains(r.URL.Path, "/manifests/") && json.Unmarshal(content, &m) == nil {
