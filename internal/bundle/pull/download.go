@@ -13,6 +13,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/pull/signature"
 )
 
 // maxFile is the size limit in bytes for a download or a binary. The largest upstream file is about a fifth of this
@@ -23,7 +24,11 @@ const adviceIfChanged = "; pull again, and if the error persists, check the mirr
 
 // verificationError returns the error for a download that failed verification.
 func verificationError(what string, why error) error {
-	return fmt.Errorf("verification failed for %s: %w%s", what, why, adviceIfChanged)
+	advice := adviceIfChanged
+	if errors.Is(why, signature.ErrKeyExpired) { // the download is intact, and the error has its own advice
+		advice = ""
+	}
+	return fmt.Errorf("verification failed for %s: %w%s", what, why, advice)
 }
 
 // download fetches the blob with digest want into the store, unless it is already there. It resumes a partial download.

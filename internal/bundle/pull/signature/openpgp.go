@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
@@ -15,10 +16,13 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// RuncKeyring contains the keys of the runc maintainers, from github.com/opencontainers/runc v1.5.3.
+// RuncKeyring contains the keys of the runc maintainers, from github.com/opencontainers/runc v1.6.1.
 //
 //go:embed runc.keyring
 var RuncKeyring string
+
+// ErrKeyExpired reports that the keyring's copy of the signing key had expired when the signature was made.
+var ErrKeyExpired = errors.New("the signing key had expired")
 
 // Keyring is a set of public OpenPGP keys.
 type Keyring struct{ keys openpgp.EntityList }
@@ -48,11 +52,14 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 		return "", fmt.Errorf("invalid OpenPGP signature: %w", err)
 	}
 	made, key, err := openpgp.VerifyDetachedSignature(k.keys, content, block.Body, nil)
-	if errors.Is(err, pgperrors.ErrKeyExpired) && k.validFor(made) {
-		err = nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("its signature does not verify against the keyring (specify another with --keyring): %w", err)
+	switch expired := errors.Is(err, pgperrors.ErrKeyExpired); {
+	case expired && !k.validFor(made):
+		return "", fmt.Errorf("%w by %s, the date of the signature. If its owner has extended it, run \"gpg "+
+			"--recv-keys %X && gpg --armor --export %[3]X > runc.keyring\", and pull with --keyring runc.keyring",
+			ErrKeyExpired, made.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
+	case !expired && err != nil:
+		return "", fmt.Errorf("its signature does not verify against the keyring (specify another with --keyring): %w",
+			err)
 	}
 	return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint), nil
 }

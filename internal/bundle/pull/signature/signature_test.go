@@ -2,6 +2,7 @@ package signature
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -95,5 +96,12 @@ func TestOpenPGP(t *testing.T) {
 	checkError(t, verify(ring, "b"), "invalid signature")
 	checkError(t, verify(runc, "a"), "unknown entity")
 	made, key.PrimaryIdentity().SelfSignature.KeyLifetimeSecs = made.Add(2*time.Hour), nil
-	checkError(t, verify(ring, "a"), "expired")
+	checkError(t, verify(ring, "a"), fmt.Sprintf("--recv-keys %X", key.PrimaryKey.Fingerprint))
+
+	// The advice works: the same key with a later expiry date verifies the signature.
+	checkError(t, key.PrimaryIdentity().SelfSignature.SignUserId(key.PrimaryIdentity().Name, key.PrimaryKey,
+		key.PrivateKey, config), "")
+	extended, err := ParseKeyring(string(pulltest.Keyring(key)))
+	checkError(t, err, "")
+	checkError(t, verify(extended, "a"), "")
 }
