@@ -1,0 +1,108 @@
+package debian
+
+import (
+	"archive/tar"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"pault.ag/go/debian/control"
+	"pault.ag/go/debian/deb"
+)
+
+// Size limits in bytes for the decompressed archives in a .deb file.
+const (
+	maxControl = 16 << 20
+	maxData    = 1 << 30
+)
+
+// Deb is an open .deb file.
+type Deb struct {
+	Name, Version, Architecture string
+	Source                      string // name and version of the source package: "glibc 2.36-9"
+
+	data *deb.ArEntry
+}
+
+// ReadDeb reads the metadata of a .deb file. r must stay open while the result is in use.
+func ReadDeb(r io.ReaderAt) (*Deb, error) {
+	archive, err := deb.LoadAr(r)
+	if err != nil {
+		return nil, fmt.Errorf("not a Debian package: %w", err)
+	}
+	var members [3]*deb.ArEntry
+	for i, name := range []string{"debian-binary", "control.tar", "data.tar"} {
+		if members[i], err = archive.Next(); err != nil {
+			return nil, fmt.Errorf("reading the member %s: %w", name, err)
+		}
+		if !strings.HasPrefix(members[i].Name, name) || members[i].Size < 0 {
+			return nil, fmt.Errorf("found the member %q of %d bytes, expected %s", members[i].Name, members[i].Size, name)
+		}
+	}
+	d := &Deb{data: members[2]}
+	err = eachFile(members[1], maxControl, func(h *tar.Header, content io.Reader) error {
+		if h.Name != "control" {
+			return nil
+		}
+		return d.readControl(content)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if d.Name == "" || d.Version == "" || d.Architecture == "" {
+		return nil, errors.New("its control file lacks Package, Version or Architecture")
+	}
+	return d, nil
+}
+
+func (d *Deb) readControl(content io.Reader) error {
+	paragraphs, err := control.NewParagraphReader(content, nil)
+	if err != nil {
+		return err
+	}
+	p, err := paragraphs.Next()
+	if err != nil {
+		return fmt.Errorf("reading its control file: %w", err)
+	}
+	d.Name, d.Version, d.Architecture = p.Values["Package"], p.Values["Version"], p.Values["Architecture"]
+	// The field is "NAME (VERSION)", and omits what is the same as in the binary package.
+	name, version, _ := strings.Cut(p.Values["Source"], " ")
+	d.Source = cmp.Or(name, d.Name) + " " + cmp.Or(strings.Trim(version, "( )"), d.Version)
+	return nil
+}
+
+// EachFile calls do for each file, link and directory that the package installs. Names are clean and relative, such as
+// "usr/bin/ip". Nothing is written to disk, so the result does not depend on the local file system or user.
+func (d *Deb) EachFile(do func(*tar.Header, io.Reader) error) error {
+	return eachFile(d.data, maxData, do)
+}
+
+// eachFile calls do for each entry of a compressed tar archive whose content has at most limit bytes.
+func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) error) error {
+	content, err := decompress(io.NewSectionReader(member.Data, 0, member.Size), member.Name, limit)
+	if err != nil {
+		return err
+	}
+	for files, left := tar.NewReader(content), limit; ; {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", member.Name, err)
+		}
+		if h.Name = path.Clean(h.Name); !fs.ValidPath(h.Name) {
+			return fmt.Errorf("%s: invalid file name %.200q", member.Name, h.Name)
+		}
+		if left -= max(h.Size, 0); left < 0 { // sparse files are larger than the archive
+			return fmt.Errorf("%s: its files are larger than %d bytes", member.Name, limit)
+		}
+		if err := do(h, files); err != nil {
+			return err
+		}
+	}
+}
