@@ -2,6 +2,7 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -85,13 +86,30 @@ func (a *Assembly) Read(file string, v any) error {
 	return readYAML(filepath.Join(a.w.distro, file), v)
 }
 
-// Collect stores the host images and the package repository in the same way as a build, and returns their descriptors.
-func (a *Assembly) Collect(ctx context.Context, update bool) ([]v1.Descriptor, error) {
+// Collect stores the host images and the package repository in the same way as a build, and returns their descriptors,
+// annotated with what was verified.
+func (a *Assembly) Collect(ctx context.Context, from DebianSource, update bool) ([]v1.Descriptor, error) {
+	const verifiedByApt = "what apt verifies of the package sources that it is configured with"
+	a.b.debian = from
 	if err := a.b.checkRequirements(ctx, a.w, update); err != nil {
 		return nil, err
 	}
-	parts, _, err := a.b.distributions(ctx, a.w, update)
-	return parts, err
+	var all []v1.Descriptor
+	for _, d := range a.w.distributions {
+		got, err := a.b.collect(ctx, d, update)
+		if err != nil {
+			return nil, err
+		}
+		parts, err := d.parts(a.b.store, a.w.platform, got)
+		if err != nil {
+			return nil, err
+		}
+		for _, part := range parts {
+			part.Annotations[bundle.VerifiedAnnotation] = cmp.Or(got.Verified, verifiedByApt)
+		}
+		all = append(all, parts...)
+	}
+	return all, nil
 }
 
 // Layer stores executables as a layer. files maps each path on a host to a local file. It uses fast compression,

@@ -22,6 +22,7 @@ type Options struct {
 	Kubernetes     string         // version; empty for the newest
 	Platform       string         // "linux/amd64"
 	UpdatePackages bool           // query the distribution's package sources again
+	Debian         DebianSource   // source of packages where apt has none
 	With           []string       // optional components to add to those of the existing bundle
 	Without        []string       // optional components to remove from the existing bundle
 	Progress       func(Progress) // receives progress updates; may be nil
@@ -56,6 +57,7 @@ type builder struct {
 	store  *bundle.Store
 	distro string
 	tools  toolchain
+	debian DebianSource
 	report func(Progress)
 	total  int
 	built  []Built
@@ -73,7 +75,8 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{store: store, distro: w.distro, report: o.Progress, total: len(w.components) + len(w.distributions)}
+	b := &builder{store: store, distro: w.distro, debian: o.Debian, report: o.Progress,
+		total: len(w.components) + len(w.distributions)}
 	if b.report == nil {
 		b.report = func(Progress) {}
 	}
@@ -214,23 +217,14 @@ func (b *builder) distributions(ctx context.Context, w *bundleSpec, update bool)
 	for _, d := range w.distributions {
 		got, err := b.collect(ctx, d, update)
 		if err != nil {
-			return nil, nil, fmt.Errorf("collecting %s packages: %w", d.name, err)
+			return nil, nil, err
 		}
 		maps.Copy(layers, got.Layers)
-		if len(d.Hosts) > 0 {
-			part, err := packages(b.store, d, w.platform, got)
-			if err != nil {
-				return nil, nil, err
-			}
-			parts = append(parts, part)
+		more, err := d.parts(b.store, w.platform, got)
+		if err != nil {
+			return nil, nil, err
 		}
-		for name := range d.HostImages {
-			part, err := hostImage(b.store, d, name, w.platform, got)
-			if err != nil {
-				return nil, nil, err
-			}
-			parts = append(parts, part)
-		}
+		parts = append(parts, more...)
 	}
 	return parts, layers, nil
 }
@@ -270,7 +264,7 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 		if cached, err := loadRecord(b.store, d.name, key, &collection{}); err != nil {
 			return err
 		} else if !cached || update {
-			tools = append(tools, d.collector().tools()...)
+			tools = append(tools, d.tools()...)
 		}
 	}
 	if len(missing)+len(tools) == 0 {
@@ -407,8 +401,11 @@ func (b *builder) collect(ctx context.Context, d *Distribution, again bool) (col
 	}
 	var got collection
 	err = b.once(ctx, d.name, key, again, &got, func(dir string, say func(string)) error {
-		got, err = d.collector().collect(ctx, b.store, b.tools, dir, say)
+		got, err = b.collectPackages(ctx, d, dir, say)
 		return err
 	})
-	return got, err
+	if err != nil {
+		return got, fmt.Errorf("collecting %s packages: %w", d.name, err)
+	}
+	return got, nil
 }

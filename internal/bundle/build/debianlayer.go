@@ -4,103 +4,124 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"debug/elf"
+	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
-// layer unpacks the packages of a recipe and stores them as an image layer.
-func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osLayer, error) {
-	entries, packages, err := a.unpack(ctx, r)
+// packageLayer stores one of a distribution's layers. It uses dir for temporary files.
+func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribution, name, dir string) (osLayer,
+	error) {
+	entries, packages, err := layerFiles(ctx, from, d, name)
 	if err != nil {
 		return osLayer{}, err
 	}
-	if len(r.Files) > 0 {
-		s, err := selectFiles(entries, r.Files)
-		if err != nil {
+	if r, isHostImage := d.hostImage(name); isHostImage {
+		if err := r.relink(ctx, b.tools, dir, entries); err != nil {
 			return osLayer{}, err
 		}
-		return putSelected(store, s.taken, packages)
 	}
-	l, err := putLayer(store, entries)
+	l, err := putLayer(b.store, entries)
 	return osLayer{l, packages}, err
 }
 
-// hostLayer stores the layer of a host image, which holds selected files from its packages.
-func (a apt) hostLayer(ctx context.Context, store *bundle.Store, r HostImageRecipe) (osLayer, error) {
-	entries, packages, err := a.unpack(ctx, LayerRecipe{Packages: r.Packages})
-	if err != nil {
-		return osLayer{}, err
-	}
-	if entries, err = r.choose(entries); err != nil {
-		return osLayer{}, err
-	}
-	if err := r.relink(ctx, a.tools, a.dir, entries); err != nil {
-		return osLayer{}, err
-	}
-	return putSelected(store, entries, packages)
-}
-
-// putSelected stores a subset of package files as a layer, and lists only the packages that contributed a file.
-func putSelected(store *bundle.Store, entries map[string]entry, packages []string) (osLayer, error) {
-	used := map[string]bool{}
-	for _, e := range entries {
-		used[e.from] = true
-	}
-	l, err := putLayer(store, entries)
-	return osLayer{l, slices.DeleteFunc(packages, func(p string) bool { return !used[strings.Fields(p)[0]] })}, err
-}
-
-// unpack returns the files of the recipe's packages, without documentation and with the files that their maintainer
-// scripts would create. It also returns the packages, as in "nftables 1.0.6-2+deb12u2".
-func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []string, error) {
-	files, err := a.fetchAlone(ctx, r.Alone)
+// layerFiles returns the files of one of a distribution's layers, and the packages that they come from, as in
+// "nftables 1.0.6-2+deb12u2". A missing shared library is an error.
+func layerFiles(ctx context.Context, from downloader, d *Distribution, name string) (map[string]entry, []string,
+	error) {
+	r := d.recipe(name)
+	files, err := from.fetchAlone(ctx, r.Alone)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(r.Packages) > 0 {
-		more, err := a.fetch(ctx, r.Packages)
+		more, err := from.fetch(ctx, name, r.Packages)
 		if err != nil {
 			return nil, nil, err
 		}
 		files = append(files, more...)
 	}
-	entries := map[string]entry{}
-	var caFiles, packages []string
-	for _, f := range files {
-		p, err := readPackage(ctx, f)
+	entries, packages, err := unpack(ctx, files)
+	if err != nil {
+		return nil, nil, err
+	}
+	switch host, isHostImage := d.hostImage(name); {
+	case isHostImage:
+		entries, err = host.choose(entries)
+		return entries, contributors(entries, packages), err
+	case len(r.Files) > 0:
+		s, err := selectFiles(entries, r.Files)
 		if err != nil {
 			return nil, nil, err
 		}
-		packages = append(packages, p.name+" "+p.Version)
-		err = eachFile(ctx, f, func(h *tar.Header, content io.Reader) error {
-			name := merged(path.Clean(h.Name))
-			if name == "." || excludedFromImage(name, h.Typeflag) {
-				return nil
+		return s.taken, contributors(s.taken, packages), nil
+	case len(r.Packages) > 0:
+		err = checkLibraries(entries)
+	}
+	return entries, packages, err
+}
+
+// contributors returns the packages that provide a file in entries.
+func contributors(entries map[string]entry, packages []string) []string {
+	used := map[string]bool{}
+	for _, e := range entries {
+		used[e.from] = true
+	}
+	return slices.DeleteFunc(packages, func(p string) bool { return !used[strings.Fields(p)[0]] })
+}
+
+// checkLibraries returns an error if an ELF file needs a shared library that is not in entries. It accepts a library
+// in any directory, because plugins have search paths of their own.
+func checkLibraries(entries map[string]entry) error {
+	present := map[string]bool{}
+	for name := range entries {
+		present[path.Base(name)] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		content := entries[name].content
+		if !bytes.HasPrefix(content, []byte(elf.ELFMAG)) {
+			continue
+		}
+		f, err := elf.NewFile(bytes.NewReader(content))
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		libraries, err := f.ImportedLibraries()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		for _, l := range libraries {
+			if !present[l] {
+				return fmt.Errorf("%s: %w", name, missingFileError(l))
 			}
-			switch h.Typeflag {
-			case tar.TypeDir:
-				if _, linked := mergedDirs[name]; !linked {
-					entries[name] = entry{dir: true, mode: h.Mode & 0o7777}
-				}
-			case tar.TypeSymlink:
-				entries[name] = entry{link: h.Linkname}
-			case tar.TypeLink:
-				entries[name] = entries[merged(path.Clean(h.Linkname))]
-			case tar.TypeReg:
-				b, err := io.ReadAll(content)
-				if err != nil {
-					return err
-				}
-				entries[name] = entry{mode: h.Mode & 0o7777, content: b, from: p.name}
-				if strings.HasPrefix(name, "usr/share/ca-certificates/") && strings.HasSuffix(name, ".crt") {
+		}
+	}
+	return nil
+}
+
+// unpack returns the files of .deb files, without documentation and with the files that their maintainer scripts would
+// create. It also returns the names and versions of the packages. The files stay in memory, because the local file
+// system may ignore the case of names.
+func unpack(ctx context.Context, files []string) (map[string]entry, []string, error) {
+	entries := map[string]entry{}
+	var caFiles, packages []string
+	for _, f := range files {
+		err := withDeb(ctx, f, func(d *debian.Deb) error {
+			packages = append(packages, d.Name+" "+d.Version)
+			return d.EachFile(func(h *tar.Header, content io.Reader) error {
+				name := merged(h.Name)
+				if h.Typeflag == tar.TypeReg && strings.HasPrefix(name, "usr/share/ca-certificates/") &&
+					strings.HasSuffix(name, ".crt") {
 					caFiles = append(caFiles, name)
 				}
-			}
-			return nil
+				return addEntry(entries, d.Name, h, content)
+			})
 		})
 		if err != nil {
 			return nil, nil, err
@@ -108,6 +129,31 @@ func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []str
 	}
 	addGeneratedFiles(entries, caFiles)
 	return entries, packages, nil
+}
+
+// addEntry adds a file of the package from to entries, unless images leave it out.
+func addEntry(entries map[string]entry, from string, h *tar.Header, content io.Reader) error {
+	name := merged(h.Name)
+	if name == "." || excludedFromImage(name, h.Typeflag) {
+		return nil
+	}
+	switch h.Typeflag {
+	case tar.TypeDir:
+		if _, linked := mergedDirs[name]; !linked {
+			entries[name] = entry{dir: true, mode: h.Mode & 0o7777}
+		}
+	case tar.TypeSymlink:
+		entries[name] = entry{link: h.Linkname}
+	case tar.TypeLink:
+		entries[name] = entries[merged(path.Clean(h.Linkname))]
+	case tar.TypeReg:
+		b := make([]byte, h.Size) // EachFile limits the size
+		if _, err := io.ReadFull(content, b); err != nil {
+			return err
+		}
+		entries[name] = entry{mode: h.Mode & 0o7777, content: b, from: from}
+	}
+	return nil
 }
 
 // mergedDirs are the merged-/usr symlinks of Debian 12 and later. Packages still use the old paths.

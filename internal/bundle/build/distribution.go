@@ -1,12 +1,14 @@
 package build
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -35,23 +37,62 @@ type LayerRecipe struct {
 	Files []string `json:"files"`
 }
 
-// collector downloads packages for one family of distributions.
-type collector interface {
-	// tools returns the programs that the collector runs.
-	tools() []tool
-	// collect downloads and stores everything that the distribution declares. It uses dir for temporary files.
-	collect(ctx context.Context, store *bundle.Store, t toolchain, dir string, say func(string)) (collection, error)
+// layerNames returns the names of the distribution's image layers, followed by those of its host images' layers.
+func (d *Distribution) layerNames() []string {
+	names := slices.Sorted(maps.Keys(d.Layers))
+	for _, name := range slices.Sorted(maps.Keys(d.HostImages)) {
+		names = append(names, bundle.HostImagePrefix+name)
+	}
+	return names
+}
+
+// hostImage returns the recipe of the host image that a layer belongs to, if there is one.
+func (d *Distribution) hostImage(layer string) (HostImageRecipe, bool) {
+	name, prefixed := strings.CutPrefix(layer, bundle.HostImagePrefix)
+	r, found := d.HostImages[name]
+	return r, prefixed && found
+}
+
+// recipe returns the recipe of a layer. For a host image, it has only the packages.
+func (d *Distribution) recipe(layer string) LayerRecipe {
+	if r, found := d.hostImage(layer); found {
+		return LayerRecipe{Packages: r.Packages}
+	}
+	return d.Layers[layer]
 }
 
 // tool is a required program and the Debian package that provides it.
 type tool struct{ program, debianPackage string }
 
-// collectors maps the "collector" field of a distribution to its implementation.
-var collectors = map[string]func(*Distribution) collector{
-	"debian": func(d *Distribution) collector { return debian{d} },
+// tools returns the programs that are required to collect the distribution's packages.
+func (d *Distribution) tools() []tool {
+	for _, r := range d.HostImages {
+		if len(r.Relinked) > 0 {
+			return []tool{{"patchelf", "patchelf"}}
+		}
+	}
+	return nil
 }
 
-func (d *Distribution) collector() collector { return collectors[d.Collector](d) }
+// parts stores the bundle parts for hosts: the host images, and the package repository if it was collected.
+func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, got collection) ([]v1.Descriptor, error) {
+	var parts []v1.Descriptor
+	if got.Repository != (Layer{}) {
+		part, err := packages(store, d, platform, got)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	for name := range d.HostImages {
+		part, err := hostImage(store, d, name, platform, got)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	return parts, nil
+}
 
 // collection is the build record for the packages collected from a distribution.
 type collection struct {
@@ -59,6 +100,7 @@ type collection struct {
 	Repository Layer              `json:"repository,omitzero"` // repository metadata
 	Packages   []hostPackage      `json:"packages"`            // packages for hosts
 	Layers     map[string]osLayer `json:"layers"`
+	Verified   string             `json:"verified,omitempty"` // DebianSource.Verified; empty if apt downloaded
 }
 
 // osLayer is a layer of unpacked packages.
@@ -76,8 +118,6 @@ type hostPackage struct {
 	Licences  string          `json:"licences"` // the distribution's own licence names
 	Digest    v1.Hash         `json:"digest"`
 	Size      int64           `json:"size"` // bytes
-
-	name string
 }
 
 func (c collection) blobs() map[v1.Hash]int64 {
@@ -99,7 +139,7 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	if err := readYAML(d.file, d); err != nil {
 		return nil, err
 	}
-	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts)+len(d.Layers)+len(d.HostImages) == 0 {
+	if d.Collector != "debian" || d.Release == "" || len(d.Hosts)+len(d.Layers)+len(d.HostImages) == 0 {
 		return nil, invalid("%s: expected collector: debian, release, and hosts, layers or hostImages", d.file)
 	}
 	for name, r := range d.HostImages {

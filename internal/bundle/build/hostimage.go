@@ -35,6 +35,11 @@ type HostImageRecipe struct {
 // mountPoints are the directories that systemd mounts over in a service that has its own root directory.
 var mountPoints = []string{"dev", "etc", "proc", "run/systemd", "sys", "tmp", "var/tmp"}
 
+// missingFileError is the name of a file that an image needs and that none of its packages contains.
+type missingFileError string
+
+func (e missingFileError) Error() string { return "its packages do not contain " + string(e) }
+
 // selection is the subset of unpacked package files that goes into an image.
 type selection struct {
 	all, taken map[string]entry
@@ -94,7 +99,7 @@ func (s *selection) take(name string) (string, error) {
 		name = merged(strings.TrimPrefix(name, "/"))
 		e, found := s.all[name]
 		if !found {
-			return "", fmt.Errorf("its packages do not contain %s", name)
+			return "", missingFileError(name)
 		}
 		_, known := s.taken[name]
 		s.taken[name] = e

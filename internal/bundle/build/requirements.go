@@ -41,7 +41,7 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 		}
 	}
 	for _, t := range tools {
-		if _, err := exec.LookPath(t.program); err != nil {
+		if !installed(t.program) {
 			lack("the program "+t.program, "host packages", []string{t.debianPackage})
 		}
 	}
@@ -53,7 +53,14 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 	}
 	slices.Sort(packages)
 	return errors.New("missing build requirements on this machine:\n" + strings.Join(missing, "\n") +
-		"\nOn Debian: apt-get install --no-install-recommends " + strings.Join(packages, " "))
+		"\nOn Debian: apt-get install --no-install-recommends " + strings.Join(packages, " ") +
+		"\nOn other distributions, install the equivalent packages, including their static libraries")
+}
+
+// installed reports whether a program is in PATH.
+func installed(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
 }
 
 // canLink reports whether a test program can be linked statically against library.

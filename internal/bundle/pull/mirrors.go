@@ -6,14 +6,17 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
 // mirrors maps an origin host to the URL of its mirror. An origin that has a mirror is never contacted.
 type mirrors map[string]*url.URL
 
-// parseMirrors parses ORIGIN=URL values. Its errors do not quote the input, which may contain a password.
+// parseMirrors parses ORIGIN=URL values for the known origins and Debian's. Its errors do not quote the input, which
+// may contain a password.
 func parseMirrors(list, known []string) (mirrors, error) {
 	m := mirrors{}
+	known = append(slices.Clone(known), debian.Origin)
 	for _, text := range list {
 		origin, to, _ := strings.Cut(text, "=")
 		u, err := url.Parse(strings.TrimRight(to, "/"))

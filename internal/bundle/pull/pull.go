@@ -43,6 +43,7 @@ type Options struct {
 	CAFile        string        // additional CAs for servers and proxies
 	TrustedRoot   string        // file that replaces signature.PublicRoot
 	Keyring       string        // file that replaces signature.RuncKeyring
+	DebianKeyring string        // file that replaces debian.ArchiveKeyring
 	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
 	Stall         time.Duration // maximum time without data from a server
 	Agent         string        // content of the agent for Platform, which provides the approver and a CNI plugin
@@ -60,7 +61,7 @@ type Status struct {
 // Result describes a completed pull.
 type Result struct {
 	Bundle     *bundle.Bundle `json:"bundle"`
-	Downloaded int64          `json:"downloaded"`         // bytes, excluding packages
+	Downloaded int64          `json:"downloaded"`         // bytes, excluding apt's downloads
 	Replaced   string         `json:"replaced,omitempty"` // digest of the replaced bundle, if any
 }
 

@@ -50,12 +50,13 @@ func (p *puller) packages(ctx context.Context) (pulled, error) {
 		}
 		return pulled{parts: parts}, err
 	}
-	parts, err := p.assembly.Collect(ctx, p.UpdatePackages)
+	from, err := debianSource(p.store, p.client, p.mirrors, p.DebianKeyring)
+	if err != nil {
+		return pulled{}, err
+	}
+	parts, err := p.assembly.Collect(ctx, from, p.UpdatePackages)
 	if err != nil {
 		return pulled{}, fmt.Errorf("%w\nTo copy packages and host images from a bundle in the store instead, pull with --packages-from VERSION", err)
-	}
-	for _, d := range parts {
-		d.Annotations[bundle.VerifiedAnnotation] = "what apt verifies of the package sources that it is configured with"
 	}
 	return pulled{parts: parts}, nil
 }

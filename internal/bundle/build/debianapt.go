@@ -1,0 +1,113 @@
+package build
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// apt runs Debian's package manager with a private state directory in which no packages are installed.
+type apt struct {
+	dir   string
+	tools toolchain
+}
+
+// openApt prepares apt to download the packages of a Debian release. It returns nil if apt is not installed or has no
+// Debian sources. osRelease is the content of /etc/os-release.
+func openApt(ctx context.Context, t toolchain, dir, osRelease, release string) (*apt, error) {
+	fields := strings.Split(strings.ReplaceAll(osRelease, `"`, ""), "\n")
+	same := slices.Contains(fields, "VERSION_CODENAME="+release)
+	if !installed("apt-get") || !same && !slices.Contains(fields, "ID=debian") {
+		return nil, nil
+	}
+	a := &apt{dir: dir, tools: t}
+	if err := a.prepare(ctx); err != nil {
+		return nil, err
+	}
+	usable, err := a.hasSources(ctx)
+	if usable && !same {
+		usable, err = a.useRelease(ctx, release)
+	}
+	if err != nil || !usable {
+		return nil, err
+	}
+	return a, nil
+}
+
+func (a apt) hasSources(ctx context.Context) (bool, error) {
+	out, err := a.run(ctx, a.dir, "apt-get", "indextargets", "--format", "$(RELEASE)", "Created-By: Packages")
+	return err == nil && len(out) > 0, err
+}
+
+func (a apt) config() string { return filepath.Join(a.dir, "apt.conf") }
+
+func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
+	var out bytes.Buffer
+	err := a.tools.run(ctx, dir, false, &out, nil, "env",
+		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, args)...)
+	return out.Bytes(), err
+}
+
+func (a apt) prepare(ctx context.Context) error {
+	for _, d := range []string{"state/lists/partial", "cache", "log"} {
+		if err := os.MkdirAll(filepath.Join(a.dir, d), 0o755); err != nil {
+			return err
+		}
+	}
+	config := fmt.Sprintf(`Dir::State "%[1]s/state";
+Dir::State::status "%[1]s/state/status";
+Dir::Cache "%[1]s/cache";
+Dir::Log "%[1]s/log";
+APT::Architecture "%[2]s";
+APT::Architectures { "%[2]s"; };
+APT::Sandbox::User "root";
+Acquire::Languages "none";
+`, a.dir, a.tools.goarch) // Go and Debian use the same names for amd64 and arm64
+	if err := errors.Join(os.WriteFile(a.config(), []byte(config), 0o600),
+		os.WriteFile(filepath.Join(a.dir, "state/status"), nil, 0o600)); err != nil {
+		return err
+	}
+	return a.update(ctx)
+}
+
+func (a apt) update(ctx context.Context) error {
+	_, err := a.run(ctx, a.dir, "apt-get", "update", "--quiet=2", "--error-on=any")
+	return err
+}
+
+// fetch downloads packages with all their dependencies, as if nothing were installed.
+func (a apt) fetch(ctx context.Context, _ string, packages []string) ([]string, error) {
+	dir, err := os.MkdirTemp(a.dir, "fetch-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(filepath.Join(dir, "partial"), 0o755); err != nil {
+		return nil, err
+	}
+	if _, err := a.run(ctx, dir, "apt-get",
+		slices.Concat([]string{"install", "--quiet=2", "--yes", "--no-install-recommends", "--download-only", "-o",
+			"Dir::Cache::archives=" + dir}, packages)...); err != nil {
+		return nil, err
+	}
+	return filepath.Glob(filepath.Join(dir, "*.deb"))
+}
+
+// fetchAlone downloads packages without their dependencies.
+func (a apt) fetchAlone(ctx context.Context, packages []string) ([]string, error) {
+	if len(packages) == 0 {
+		return nil, nil
+	}
+	dir, err := os.MkdirTemp(a.dir, "alone-")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := a.run(ctx, dir, "apt-get", slices.Concat([]string{"download", "--quiet=2"}, packages)...); err != nil {
+		return nil, err
+	}
+	return filepath.Glob(filepath.Join(dir, "*.deb"))
+}
