@@ -9,21 +9,27 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleBuild(f *bundleFlags) *cobra.Command {
 	var o build.Options
+	var downloads pull.Options
 	c := &cobra.Command{
 		Use:   "build",
 		Short: "Build a bundle from upstream source code",
-		Long: `Compiles all node software from upstream's Go modules, pinned by digest, and downloads operating
-system packages from this machine's apt sources. The components and their versions are listed in the distro
-directory of Kubewright's source, a copy of which is built into this program.
+		Long: `Compiles all node software from upstream's Go modules, pinned by digest, and downloads Debian
+packages. The components and their versions are listed in the distro directory of Kubewright's source, a copy of
+which is built into this program.
 
-It requires Debian 12 with Go, gcc, libseccomp and apt-utils, and reports anything missing before it starts. The
-first build takes many minutes and about 10 GB of cache space. Unchanged components are not rebuilt, and an
+It requires Linux with Go, gcc, pkg-config and a static libseccomp, and reports anything missing before it starts.
+The first build takes many minutes and about 10 GB of cache space. Unchanged components are not rebuilt, and an
 interrupted build resumes. The same source, compilers and packages produce the same digests.
+
+apt downloads the packages if it has Debian sources. Otherwise, or with --mirror deb.debian.org=URL, they are
+downloaded without apt and verified against Debian's keyring. The package repository for hostPreparation.packages is
+included only if apt downloads and apt-utils is installed.
 
 Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
@@ -41,6 +47,9 @@ version keep them until you pass --without.`,
 				return err
 			}
 			o.Kubernetes = withVersionPrefix(o.Kubernetes)
+			if o.Debian, err = pull.DebianSource(store, downloads); err != nil {
+				return err
+			}
 			line := report.NewStatusLine(c.ErrOrStderr())
 			o.Progress = report.BuildProgress(line)
 			start := time.Now()
@@ -66,6 +75,10 @@ version keep them until you pass --without.`,
 		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
+	p.StringArrayVar(&downloads.Mirrors, "mirror", nil, "mirror for Debian packages, as `deb.debian.org=URL`; bypasses apt")
+	p.StringVar(&downloads.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for the Debian mirror or the proxy")
+	p.StringVar(&downloads.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
+	p.DurationVar(&downloads.Stall, "stall-timeout", 30*time.Second, "how long to wait for a Debian mirror that sends no data")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
 	addNeedsFlag(c, &o)
 	return c

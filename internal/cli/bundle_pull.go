@@ -11,6 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+const debianKeyringUsage = "`file` with Debian's OpenPGP keys to use instead of the built-in ones; bypasses apt"
+
 func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
 	var o pull.Options
 	c := &cobra.Command{
@@ -23,8 +25,9 @@ resumes.
 It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io, ghcr.io and, for Calico, docker.io. It
 honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 
-Operating system packages and host images are collected with apt, which requires Debian 12 with apt-utils. On other
-systems, use --packages-from to take them from an imported bundle.
+Host images are assembled from Debian packages. apt downloads them if it has Debian sources. Otherwise, or with
+--mirror deb.debian.org=URL, they are downloaded without apt and verified against Debian's keyring. The package
+repository for hostPreparation.packages is included only if apt downloads and apt-utils is installed.
 
 --kubernetes also accepts a newer patch of a supported minor version. The other components keep their versions, and
 the bundle is marked as untested.
@@ -81,6 +84,7 @@ components.`,
 	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
 	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` to use instead of the built-in one")
 	p.StringVar(&o.Keyring, "keyring", "", "`file` with runc's OpenPGP keys to use instead of the built-in ones")
+	p.StringVar(&o.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
 	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")

@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -27,11 +28,22 @@ func Built(w io.Writer, r *build.Result, elapsed time.Duration, storeFlag string
 			return err
 		}
 	}
+	showMissingRepository(w, r.Bundle)
 	_, err := fmt.Fprintf(w, "Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+
 		"To list its contents, run: kubewright bundle show %s%s\n",
 		r.Bundle.Name(), len(r.Bundle.Parts), ui.Bytes(r.Bundle.Size), len(built), len(r.Built), round(elapsed),
 		r.Bundle.Kubernetes, storeFlag)
 	return err
+}
+
+// showMissingRepository prints a note if a bundle has host images from Debian packages, but no package repository.
+func showMissingRepository(w io.Writer, b *bundle.Bundle) {
+	_, hasImages := b.Image(bundle.HostImagePrefix + "tools")
+	if hasImages && !slices.ContainsFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages }) {
+		fmt.Fprint(w, "\nThis bundle has no package repository. If you use hostPreparation.packages, set\n"+
+			"hostPreparation.packageManagers.apt.source to host or a URL. To add the repository, run this command\n"+
+			"with --update-packages on Debian with apt-utils, without --mirror deb.debian.org or --debian-keyring.\n")
+	}
 }
 
 func round(d time.Duration) time.Duration {
@@ -63,6 +75,7 @@ func BuildProgress(line *StatusLine) func(build.Progress) {
 func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 	showVerified(w, r.Bundle)
 	showUntested(w, r.Bundle)
+	showMissingRepository(w, r.Bundle)
 	if r.Replaced != "" {
 		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
 			"this restarts in a running cluster.\n", r.Replaced)
