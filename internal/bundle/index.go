@@ -63,8 +63,8 @@ func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	return list, errors.Join(errs...)
 }
 
-// Find returns the bundle for a Kubernetes version. The platform may be empty if the store has only one bundle for that
-// version.
+// Find returns the bundle for a Kubernetes version. An empty platform selects the only bundle for that version, or
+// else the one for DefaultPlatform.
 func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
@@ -123,7 +123,10 @@ func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.D
 	for _, d := range bundlesOf(index) {
 		v, p := d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]
 		notFound.Held = append(notFound.Held, v+" for "+p)
-		if v == kubernetes && (platform == "" || p == platform) {
+		if v == kubernetes && p == cmp.Or(platform, DefaultPlatform) {
+			return d, nil
+		}
+		if v == kubernetes && platform == "" {
 			found = append(found, d)
 		}
 	}

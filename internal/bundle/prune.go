@@ -87,7 +87,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	return u, nil
 }
 
-// BundleID identifies a bundle. Platform may be empty if the store has only one bundle for the version.
+// BundleID identifies a bundle. An empty Platform selects a bundle as in Store.Find.
 type BundleID struct{ Kubernetes, Platform string }
 
 func (u *Unneeded) drops(d v1.Descriptor) bool {

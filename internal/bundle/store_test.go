@@ -174,8 +174,8 @@ func TestBundlesAreListedAndFound(t *testing.T) {
 		!strings.Contains(err.Error(), "v1.9.10 for linux/amd64") {
 		t.Errorf("Find for a missing bundle: %v", err)
 	}
-	if _, err := s.Find(t.Context(), "v1.37.1", ""); err == nil || !strings.Contains(err.Error(), "--platform") {
-		t.Errorf("Find for an ambiguous version: %v", err)
+	if b, err := s.Find(t.Context(), "v1.37.1", ""); err != nil || b.Platform != "linux/amd64" {
+		t.Errorf("Find for a version with two platforms: %+v, %v", b, err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -65,7 +66,7 @@ command again.`,
 				of = facts.EventsEtcd
 			}
 			var unreachable []string
-			err = operation.RecoverEtcd(c.Context(), w.Session, w.bundle, of, from,
+			err = operation.RecoverEtcd(c.Context(), w.Session, bundle.NewSet(w.bundle, w.apply.Bundles...), of, from,
 				func(r operation.EtcdRecovery) error {
 					unreachable = r.Unreachable
 					w.view.Pause()

@@ -79,6 +79,11 @@ func TestInitSaysTheVersion(t *testing.T) {
 // addEmptyBundles adds empty bundles to the default store.
 func addEmptyBundles(t *testing.T, versions ...string) {
 	t.Helper()
+	addEmptyBundlesFor(t, "linux/amd64", versions...)
+}
+
+func addEmptyBundlesFor(t *testing.T, platform string, versions ...string) {
+	t.Helper()
 	s, err := bundle.Open(bundle.DefaultDir())
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +97,7 @@ func addEmptyBundles(t *testing.T, versions ...string) {
 		index := `{"schemaVersion": 2, "mediaType": "` + string(types.OCIImageIndex) + `", "artifactType": "` +
 			bundle.BundleType + `", "manifests": [],
 			"annotations": {"` + bundle.VersionAnnotation + `": "` + v + `", "` + bundle.PlatformAnnotation +
-			`": "linux/amd64"}}`
+			`": "` + platform + `"}}`
 		digest, size, err := s.Put(strings.NewReader(index))
 		if err != nil {
 			t.Fatal(err)

@@ -28,6 +28,7 @@ import (
 type memoryCluster struct {
 	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
 	connect  fleet.Connect
+	arch string // the architecture that the host reports
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {
@@ -66,8 +67,8 @@ func (*memoryCluster) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	return func() {}, nil, nil
 }
 
-func (*memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
-	host := facts.Host{Hostname: "c1", Clock: env.Kernel.Now()}
+func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
+	host := facts.Host{Hostname: "c1", Arch: c.arch, Clock: env.Kernel.Now()}
 	for path, into := range map[string]any{files.IdentityPath: &host.Identity, agent.InventoryFile: &host.Inventory} {
 		r, err := env.Files.Open(path)
 		if err != nil {

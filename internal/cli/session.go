@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
@@ -34,8 +35,9 @@ type clusterSession struct {
 	*engine.Session
 	cluster *cluster.Cluster
 	// apply is the operation that makes the cluster match the file.
-	apply  operation.Apply
-	bundle *bundle.Bundle // bundle is nil if the command needs no bundle.
+	apply operation.Apply
+	// bundle is the reference bundle (see bundle.Set), or nil if the command needs no bundle.
+	bundle *bundle.Bundle
 	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
 	noBundle string
 	saved    plan.Saved // metadata to store with a saved plan
@@ -87,12 +89,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	}
 	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force}
 	w.apply.File = in.content
+	var found *foundBundles
 	if f.store != "" {
-		err := f.openBundle(ctx, w, in, &o)
-		if err != nil && (!f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil) {
+		found, err = f.openBundles(ctx, w, in, &o)
+		if err := f.requireBundle(ctx, w, err); err != nil {
 			return nil, err
-		} else if err != nil {
-			w.noBundle = err.Error()
 		}
 	}
 	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
@@ -120,7 +121,26 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.close = append(w.close, w.Session.Close)
+	if found != nil {
+		var hosts map[string]facts.Host
+		if !o.LockFirst {
+			hosts, _ = w.FileHosts()
+		}
+		if err := f.requireBundle(ctx, w, f.useBundles(ctx, w, found, hosts)); err != nil {
+			return nil, err
+		}
+	}
 	return w, nil
+}
+
+// requireBundle returns the error from looking for a bundle, unless the command can continue without one. In that case
+// it records the reason in the session.
+func (f *clusterFlags) requireBundle(ctx context.Context, w *clusterSession, err error) error {
+	if err == nil || !f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
+		return err
+	}
+	w.noBundle = err.Error()
+	return nil
 }
 
 // record adds the session's events to the run history. If that fails later, Close prints a warning.

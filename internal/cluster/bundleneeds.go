@@ -10,16 +10,23 @@ import (
 // only the cluster file, and none of the files that Load reads.
 func (c *Cluster) OptionalComponents() []string {
 	var names []string
-	if c.Network.UsesCalico() && c.Network.Calico.Manifest == "" { // a manifest names its own images
+	for _, h := range c.Hosts {
+		names = append(names, c.OptionalComponentsOf(h)...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// OptionalComponentsOf returns the names of the optional components that one host needs in its bundle.
+func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
+	var names []string
+	if c.Network.UsesCalico() && c.Network.Calico.Manifest == "" && c.IsNode(h) { // a manifest names its own images
 		names = append(names, "calico")
 	}
-	for _, runtime := range []string{v1alpha1.CRIO, v1alpha1.Docker} {
-		uses := func(h v1alpha1.Host) bool { return c.HasKubelet(h) && c.RuntimeOf(h).Name == runtime }
-		if slices.ContainsFunc(c.Hosts, uses) {
-			names = append(names, runtime)
-		}
+	if name := c.RuntimeOf(h).Name; c.HasKubelet(h) && (name == v1alpha1.CRIO || name == v1alpha1.Docker) {
+		names = append(names, name)
 	}
-	if c.HasRegistry() {
+	if IsRegistry(h) {
 		names = append(names, "registry")
 	}
 	return names

@@ -7,11 +7,12 @@ import (
 )
 
 // Recreate returns the remedy for a bundle that lacks a standard part, as bundles of early releases do.
-func Recreate(b *bundle.Bundle) string { return "Create the bundle again with " + b.Request().String() }
+func Recreate(b *bundle.Set) string { return "Create the bundle again with " + b.Request().String() }
 
 // Lacks returns the blocking finding for a bundle that lacks an optional component. Its command adds all components
 // that the cluster needs, so that the user runs only one.
-func Lacks(c *cluster.Cluster, b *bundle.Bundle, what string) plan.Finding {
-	return plan.Finding{Blocks: true, Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain " + what,
+func Lacks(c *cluster.Cluster, b *bundle.Set, what string) plan.Finding {
+	return plan.Finding{Blocks: true,
+Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain " + what,
 		Remedy: "Add it with " + b.Request(c.OptionalComponents()...).String()}
 }

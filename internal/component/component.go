@@ -28,14 +28,14 @@ type Context struct {
 	// All lists all components. Components that install packages, open ports or import images use it to learn what the
 	// other components need.
 	All List
-	// Bundle holds the software to install on nodes.
-	Bundle *bundle.Bundle
+	// Bundle names the software of the cluster. BundleOf returns the software to install on a host.
+	Bundle *bundle.Set
 	// Ahead is the newer software bundle during the stage of a minor upgrade in which the control plane already runs
 	// the new binaries but emulates the old version (that of the Bundle field). It is nil otherwise.
-	Ahead *bundle.Bundle
+	Ahead *bundle.Set
 	// Leaves is the software bundle of the old version, during the stage of a minor upgrade that only a restore from
 	// backup can undo. It is nil otherwise.
-	Leaves *bundle.Bundle
+	Leaves *bundle.Set
 	// FirstStep names the step that precedes the components' steps on every host. It may be empty.
 	FirstStep string
 	// Running reports whether any host has a record that the cluster was bootstrapped.

@@ -3,6 +3,7 @@ package operation
 import (
 	"time"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -39,7 +40,8 @@ func (c recoverCommand) run(w *clusterModel) error {
 	if err := w.lock(component.Context{Hosts: w.gathered}.Reachable(w.input.Cluster.CoreHosts())); err != nil {
 		return err
 	}
-	op, effects, err := newRecovery(w.snapshot(recovery{}.Needs()), clustertest.Everything(), facts.MainEtcd, c.from)
+	op, effects, err := newRecovery(w.snapshot(recovery{}.Needs()), bundle.NewSet(clustertest.Everything()),
+facts.MainEtcd, c.from)
 	if err != nil {
 		return err
 	}

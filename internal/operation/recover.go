@@ -39,7 +39,7 @@ type EtcdRecovery struct {
 // RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on the
 // given host. It is for when most members are permanently lost, so it locks only the reachable hosts. It calls the ask
 // callback to confirm the effects before anything changes.
-func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Bundle, name, host string,
+func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, host string,
 	ask func(EtcdRecovery) error) (err error) {
 	defer func() { err = s.FinalError(ctx, err) }()
 	hosts, _ := s.FileHosts()
@@ -152,7 +152,7 @@ func advise(advice string) func(error) error {
 }
 
 // newRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
-func newRecovery(v engine.Snapshot, b *bundle.Bundle, name, host string) (recovery, EtcdRecovery, error) {
+func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery, EtcdRecovery, error) {
 	c, hosts, missing, leavers := v.Cluster, v.Hosts, v.Missing, v.Leaving
 	id, problems := inventory.Identify(c, hosts, "")
 	for _, p := range problems {

@@ -121,7 +121,7 @@ func TestRecoverEtcd(t *testing.T) {
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	recovers := func(answer error) (operation.EtcdRecovery, error) {
 		var seen operation.EtcdRecovery
-		err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1",
+		err := operation.RecoverEtcd(t.Context(), l.open(t), bundle.NewSet(b), facts.MainEtcd, "c1",
 			func(r operation.EtcdRecovery) error {
 				seen = r
 				return answer
@@ -180,7 +180,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0",
 			Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat("e", 64)}.String()}}}
 	var unreachable []string
-	err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c1",
+	err := operation.RecoverEtcd(t.Context(), l.open(t), bundle.NewSet(b), facts.MainEtcd, "c1",
 		func(r operation.EtcdRecovery) error {
 			unreachable = r.Unreachable
 			return nil
@@ -190,7 +190,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		"force-new-cluster") {
 		t.Errorf("%q, %v", unreachable, err)
 	}
-	if err := operation.RecoverEtcd(t.Context(), l.open(t), b, facts.MainEtcd, "c2",
+	if err := operation.RecoverEtcd(t.Context(), l.open(t), bundle.NewSet(b), facts.MainEtcd, "c2",
 		func(operation.EtcdRecovery) error {
 			return nil
 		}); err == nil || !strings.Contains(err.Error(), "no route to host") {

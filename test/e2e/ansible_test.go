@@ -392,7 +392,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 // hostPreparation returns the components that prepare hosts, without the packages that other components need.
 func hostPreparation(b *bundle.Bundle) all.Components {
 	return func(w all.Input) ([]plan.Step, []plan.Finding) {
-		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, FirstStep: w.FirstStep}
+		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: bundle.NewSet(b), FirstStep: w.FirstStep}
 		clocks := timesync.Input{Context: c}
 		c.All = component.List{timesync.Component(hostprep.Provides)}
 		steps, problems := hostprep.Steps(c)

@@ -32,6 +32,8 @@ type Host struct {
 	Memory uint64 `json:"memory"`
 	// Cgroup is the cgroup version, 1 or 2.
 	Cgroup int `json:"cgroup"`
+	// NoMemoryCgroup reports whether the memory controller is disabled, as it is by default on Raspberry Pi OS.
+	NoMemoryCgroup bool `json:"noMemoryCgroup,omitempty"`
 	// Systemd is the systemd version, such as 252, or 0 if systemd is not running.
 	Systemd int `json:"systemd"`
 	// RaisePriority reports whether processes can be given negative OOM scores and higher resource limits
@@ -114,6 +116,15 @@ type Host struct {
 	Kubernetes Kubernetes `json:"kubernetes"`
 	// Ways describes the host's services for the API endpoint.
 	Ways Ways `json:"ways,omitzero"`
+}
+
+// Platform returns the host's platform as bundles name it, such as "linux/arm64". It is empty if the architecture is
+// unknown.
+func (h Host) Platform() string {
+	if h.Arch == "" {
+		return ""
+	}
+	return "linux/" + h.Arch
 }
 
 // Interface is a network interface with its addresses.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -62,7 +63,7 @@ func (v Preview) Findings() []plan.Finding {
 func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	var list []plan.Finding
 	for _, r := range rooms {
-		needs := float64(v.imageSize(v.Hosts[host].Kubernetes.KubeletVersion))
+		needs := float64(v.imageSize(v.Hosts[host]))
 		if float64(r.Free)-needs < MinImageFree*float64(r.Size) {
 			list = append(list, plan.Finding{Host: host, Careful: true,
 				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
@@ -74,13 +75,15 @@ func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	return list
 }
 
-// imageSize returns the disk space needed for the image layers that the target version has and the given current
+// imageSize returns the disk space needed for the image layers that the target version has and the host's current
 // version does not.
-func (v Preview) imageSize(from string) (size int64) {
+func (v Preview) imageSize(f facts.Host) (size int64) {
 	has := map[string]bool{}
-	for _, version := range []string{from, v.To} {
+	for _, version := range []string{f.Kubernetes.KubeletVersion, v.To} {
 		size = 0
-		i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool { return b.Kubernetes == version })
+		i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool {
+			return b.Kubernetes == version && b.Platform == f.Platform()
+		})
 		if i < 0 {
 			continue
 		}

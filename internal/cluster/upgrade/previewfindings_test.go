@@ -20,7 +20,8 @@ func TestPreview(t *testing.T) {
 	const mib = 1 << 20
 	var bundles []*bundle.Bundle
 	for _, v := range []string{"v1.37.3", "v1.37.1", "v1.36.8"} {
-		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Parts: []bundle.Part{{Kind: bundle.Image,
+		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Platform: "linux/amd64",
+Parts: []bundle.Part{{Kind: bundle.Image,
 			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib},
 				{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 		}}})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/network"
@@ -20,33 +21,51 @@ import (
 // CheckSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
 // through, starting with the target version. It also warns about those versions that are untested.
 func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	list := settings(c, wanted)
+	list := settings(c, withSettings(c, bundle.NewSet(wanted, w.Bundles...)))
 	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
 		if b.Untested {
 			list = append(list, plan.Finding{Message: b.UntestedWarning()})
 		}
-		if b != c.Bundle { // the components check the current bundle themselves
-			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
-				registry.Lacking(c.Cluster, b))
+		if b.Kubernetes != c.Bundle.Kubernetes { // the components check the current bundle themselves
+			s := bundle.NewSet(b)
+			list = slices.Concat(list, network.Lacking(c.Cluster, s), runtime.Lacking(c.Cluster, s),
+				registry.Lacking(c.Cluster, s))
 		}
+	}
+	for _, b := range others {
+		list = append(list, settings(c, withSettings(c, bundle.NewSet(b, w.Bundles...)))...)
 	}
 	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
 	// it.
 	if c.Ahead != nil {
-		others = append(others, c.Bundle)
-	}
-	for _, b := range others {
-		list = append(list, settings(c, b)...)
+		list = append(list, settings(c, withSettings(c, c.Bundle))...)
 	}
 	return list
+}
+
+// withSettings returns the bundle against which the cluster file's settings are checked: the reference or, if that has
+// no recorded settings, the first control plane's bundle that has. Workers do not count, because a rejected setting
+// blocks all hosts.
+func withSettings(c component.Context, s *bundle.Set) *bundle.Bundle {
+	reference, _ := s.For("")
+	candidates := []*bundle.Bundle{reference}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		candidates = append(candidates, c.BundleFrom(s, h))
+	}
+	for _, b := range candidates {
+		if known, _ := b.Settings("kubernetes"); known != nil {
+			return b
+		}
+	}
+	return reference
 }
 
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
 // It skips programs whose settings were not recorded; for a pulled bundle, it warns about that.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
-		emulated: c.Ahead != nil && wanted == c.Bundle}
+		emulated: c.Ahead != nil && wanted.Kubernetes == c.Bundle.Kubernetes}
 	f := c.Cluster.Cluster
 	for _, o := range component.AllOptions(c.Cluster) {
 		of := "kubernetes"

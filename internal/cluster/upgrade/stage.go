@@ -32,7 +32,7 @@ type State struct {
 // Stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
 // newer binaries but emulate the older version, so the upgrade can still be rolled back. Once all of them do, the
 // second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
-// etcd members.
+// etcd members. All its bundles have the platform of the wanted bundle; see bundle.Set for the other platforms.
 type Stage struct {
 	// Bundle is the release bundle of the Kubernetes version that the cluster runs in this upgrade stage.
 	Bundle *bundle.Bundle
@@ -127,6 +127,13 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 				", with both stages and a drain of every node for each"})
 	}
 	return now, problems
+}
+
+// Path returns the bundles that the cluster has yet to run, in order: those of the intermediate minor versions and the
+// wanted one. It omits the intermediate ones if one of them is missing, which Stage reports.
+func (w State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
+	via, _ := w.intermediateBundles(wanted)
+	return append(via, wanted)
 }
 
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the

@@ -29,8 +29,8 @@ type Input struct {
 	Restored *component.Restored
 	// External is the observed state of the external etcd.
 	External etcd.External
-	// Bundles lists all available release bundles, newest first. An upgrade needs the bundles of the intermediate minor
-	// versions.
+	// Bundles lists all available release bundles, newest first. Hosts of other platforms get their bundles from it,
+	// and an upgrade those of the intermediate minor versions.
 	Bundles []*bundle.Bundle
 	// Keys holds the non-secret information about the cluster's keys.
 	Keys keyring.Keys
@@ -48,7 +48,8 @@ func Hosts(b *bundle.Bundle) Components {
 		c.All = w.contents()
 		omitted := omissions{}
 		steps, problems := componentSteps(c, true, omitted)
-		return plan.Wire(append(steps, omitted.steps(c)...)), append(onTheWay, problems...)
+		steps = withoutUnusableBundles(append(steps, omitted.steps(c)...), onTheWay)
+		return plan.Wire(steps), append(onTheWay, problems...)
 	}
 }
 
@@ -58,12 +59,13 @@ func (w Input) upgrade() upgrade.State {
 }
 
 // context returns the context that components receive, and findings about the upgrade path to the desired Kubernetes
-// version.
+// version and about missing bundles.
 func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.upgrade().Stage(b)
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
-		Bundle: now.Bundle, Ahead: now.Ahead, Leaves: now.Previous, Restored: w.Restored,
+		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), Ahead: bundle.NewSet(now.Ahead, w.Bundles...),
+		Leaves: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
 		Running: inventory.Bootstrapped(w.Hosts),
 
 		Executor: component.Executor(w.Cluster, w.Hosts),
@@ -71,7 +73,7 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	if c.Executor != "" {
 		c.API = kubeapi.API{Servers: w.Cluster.APIServers(c.Executor), New: !c.Running}
 	}
-	return c, problems
+	return c, append(problems, w.checkBundles(c, b)...)
 }
 
 // componentSteps returns the steps and problems of the components that prepare hosts or, if preparesHosts is false, of

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -53,7 +54,7 @@ func planned[T resource.Resource](steps []plan.Step, host string) (none T) {
 func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	f.Firewall = "ufw"
 	in := declared(c)
-	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, clustertest.Everything()
+	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, bundle.NewSet(clustertest.Everything())
 	steps := all.HostSteps(in)
 	rules := planned[kernel.FirewallPorts](steps, host)
 	return slices.Concat(rules.Ports, rules.Protocols)

@@ -30,11 +30,12 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/preflight"
 )
 
-// Standard returns all components of a cluster. Each component declares the prerequisites of its own steps.
+// Standard returns all components of a cluster. Each component declares the prerequisites of its own steps. The
+// bundle is the reference for the desired version; see bundle.Set.
 func Standard(b *bundle.Bundle) Components {
 	return func(w Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := w.build(b, w.contents())
-		return plan.Wire(steps), problems
+		return plan.Wire(withoutUnusableBundles(steps, problems)), problems
 	}
 }
 

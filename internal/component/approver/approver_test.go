@@ -32,8 +32,8 @@ func input(t *testing.T, text string) component.Context {
 	}
 	return component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Executor: "cp1",
-		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1",
-			Parts: []bundle.Part{{Kind: bundle.Image, Name: "kubewright.dev/kubewright-approver:v0.1.0"}}},
+		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
+			Parts: []bundle.Part{{Kind: bundle.Image, Name: "kubewright.dev/kubewright-approver:v0.1.0"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 }
@@ -57,7 +57,7 @@ func TestSteps(t *testing.T) {
 
 func TestWithoutImage(t *testing.T) {
 	in := input(t, file)
-	in.Bundle.Parts = nil
+	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
 		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)

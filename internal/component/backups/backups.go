@@ -64,10 +64,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 					"its public key to backup.recipients"})
 	}
 	taking := cmp.Or(in.Leaves, in.Bundle) // test backups with the version that took them
-	programs, lacks := programs(taking)
-	if server, found := component.Program(taking, component.APIServerMember()); found {
-		programs = append(programs, server)
-	} else if len(taking.Members("kubernetes")) > 0 {
+	lacks := missingProgram(taking)
+	if taking.Pulled() && !taking.HasProgram(component.APIServerMember()) {
 		problems = append(problems, noAPIServer(in, taking))
 	}
 	if lacks != "" {
@@ -107,7 +105,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if dir := in.Cluster.Backup.Directory; dir != v1alpha1.DefaultBackups {
 			s.Resources = append(s.Resources, files.Directory{Path: dir, Mode: 0o700})
 		}
-		s.Resources = append(s.Resources, programs...)
+		if lacks == "" {
+			s.Resources = append(s.Resources, programs(in.BundleFrom(taking, h))...)
+		}
 		s.Resources = append(s.Resources, units("kubewright-backup", "Back up the state and keys of the cluster",
 			"take", calendar)...)
 		if lacks == "" {
@@ -129,7 +129,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // noAPIServer returns the finding for a bundle that an older Kubewright pulled without the kube-apiserver binary. It
 // blocks the stage of an upgrade that needs a tested backup.
-func noAPIServer(in component.Context, b *bundle.Bundle) plan.Finding {
+func noAPIServer(in component.Context, b *bundle.Set) plan.Finding {
 	f := plan.Finding{Blocks: in.Leaves != nil, Remedy: "Pull it again with " + b.Request().String() + ", then apply",
 		Message: "backups cannot be tested or opened: the bundle for Kubernetes " + b.Kubernetes +
 			" was pulled without the kube-apiserver binary"}
@@ -188,17 +188,30 @@ const (
 	client = credential.PKIDir + "/backup-etcd-client"
 )
 
-// programs returns the binaries needed to test backups, or the name of the first one that the bundle lacks. Bundles
-// that predate the backup feature lack them.
-func programs(b *bundle.Bundle) (list []resource.Resource, missing string) {
-	for _, name := range []string{"etcd", "etcdutl"} {
-		program, found := component.Program(b, name)
-		if !found {
-			return nil, name
+// testPrograms returns the names of the binaries needed to test backups.
+func testPrograms() []string { return []string{"etcd", "etcdutl"} }
+
+// missingProgram returns the first binary for testing backups that the bundle lacks, or "". Bundles that predate the
+// backup feature lack them.
+func missingProgram(b *bundle.Set) string {
+	for _, name := range testPrograms() {
+		if !b.HasProgram(name) {
+			return name
 		}
+	}
+	return ""
+}
+
+// programs returns the binaries needed to test backups.
+func programs(b *bundle.Bundle) (list []resource.Resource) {
+	for _, name := range testPrograms() {
+		program, _ := component.Program(b, name)
 		list = append(list, program)
 	}
-	return list, ""
+	if server, found := component.Program(b, component.APIServerMember()); found {
+		list = append(list, server)
+	}
+	return list
 }
 
 // settings returns the backup settings for a control plane node.

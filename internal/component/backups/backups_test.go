@@ -70,7 +70,8 @@ func TestSteps(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
 			hosts := map[string]facts.Host{"cp1": {}, "cp3": {}, "w1": {}}
-			steps, problems := Steps(component.Context{Cluster: model, Hosts: hosts, Bundle: testBundle(c.programs...),
+			steps, problems := Steps(component.Context{Cluster: model, Hosts: hosts,
+Bundle: bundle.NewSet(testBundle(c.programs...)),
 				Shared: map[string]string{credential.BackupKey: "x"}})
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)
@@ -84,7 +85,7 @@ func TestSteps(t *testing.T) {
 			Cluster: load(t,
 				"etcd: {external: {endpoints: [\"https://10.0.0.1:2379\"], ca: a, certificate: b, key: c}}\n")},
 	} {
-		in.Bundle, in.Hosts = testBundle(), map[string]facts.Host{"cp1": {}}
+		in.Bundle, in.Hosts = bundle.NewSet(testBundle()), map[string]facts.Host{"cp1": {}}
 		if steps, problems := Steps(in); len(steps)+len(problems) > 0 {
 			t.Errorf("%s: got steps %v, findings %v; want none", what, steps, problems)
 		}
@@ -124,8 +125,9 @@ func pulledBundle(version string, members ...string) *bundle.Bundle {
 }
 
 func TestPulledAPIServer(t *testing.T) {
-	complete, newer := pulledBundle("v1.36.8", "kubelet", "kube-apiserver"), pulledBundle("v1.37.3", "kubelet")
-	released := pulledBundle("v1.36.8", "kubelet")
+	withServer := pulledBundle("v1.36.8", "kubelet", "kube-apiserver")
+	complete, newer := bundle.NewSet(withServer), bundle.NewSet(pulledBundle("v1.37.3", "kubelet"))
+	released := bundle.NewSet(pulledBundle("v1.36.8", "kubelet"))
 	for name, c := range map[string]struct {
 		in                      component.Context
 		installs, warns, blocks bool
@@ -149,7 +151,7 @@ func TestPulledAPIServer(t *testing.T) {
 			t.Errorf("%s: installs kube-apiserver: %v; findings: %v", name, installs, findings)
 		}
 	}
-	if members := component.Members(complete, "kubernetes"); len(members) != 1 {
+	if members := component.Members(withServer, "kubernetes"); len(members) != 1 {
 		t.Errorf("every node gets %v; want only the kubelet", members)
 	}
 }

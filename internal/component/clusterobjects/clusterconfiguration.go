@@ -144,7 +144,7 @@ func program(p Program, users map[string]string) map[string]any {
 }
 
 // imageMeta returns a kubeadm ImageMeta with the fields in which the bundle's image differs from kubeadm's default.
-func imageMeta(b *bundle.Bundle, short, where string) map[string]any {
+func imageMeta(b *bundle.Set, short, where string) map[string]any {
 	meta := map[string]any{}
 	p, found := b.Image(short)
 	if !found {

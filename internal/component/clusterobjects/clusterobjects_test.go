@@ -42,10 +42,10 @@ func input(c *cluster.Cluster) Input {
 			Cluster: c, Hosts: map[string]facts.Host{"w1": {}}, Executor: "cp3",
 			Certificates: map[string]string{
 				pki.Kubernetes: "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n"},
-			Bundle: &bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{
+			Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{
 				{Kind: bundle.Image, Name: "registry.k8s.io/etcd:3.7.3-0", KubeadmTag: "3.7.0-0"},
 				{Kind: bundle.Image, Name: "registry.k8s.io/coredns/coredns:v1.14.6"},
-			}},
+			}}),
 			API: kubeapi.API{Servers: []string{"10.0.0.13:6443"}, New: true},
 		}}
 }
@@ -69,7 +69,7 @@ addons: {coreDNS: {disabled: true}}
 		Volumes: []Volume{{Name: "audit", HostPath: "/var/log/kubernetes/audit", MountPath: "/var/log/kubernetes/audit",
 			PathType: "DirectoryOrCreate"}},
 	}}
-	special.Bundle.Parts = []bundle.Part{
+	special.BundleOf(v1alpha1.Host{}).Parts = []bundle.Part{
 		{Kind: bundle.Image, Name: "mirror.example/k8s/etcd:3.7.3-0"},
 		{Kind: bundle.Image, Name: "mirror.example/k8s/coredns:v1.14.7", KubeadmTag: "v1.14.6"},
 	}

@@ -41,7 +41,7 @@ const (
 
 // Steps returns a step for each reachable control plane node, and the findings that block them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	images, problems := images(transition.ControlPlaneBundle(in))
+	problems := missingImages(transition.ControlPlaneBundle(in))
 	if len(problems) > 0 {
 		return nil, problems
 	}
@@ -51,7 +51,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !answered {
 			continue
 		}
-		s, err := controlPlane(in, h, f, images)
+		s, err := controlPlane(in, h, f)
 		if err != nil {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error()})
 			continue
@@ -130,28 +130,27 @@ func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 	return list
 }
 
-// images returns the images of the control plane components, by name.
-func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
-	list := map[string]bundle.Part{}
+// missingImages returns a blocking finding for each image of a control plane component that the bundle lacks.
+func missingImages(b *bundle.Set) []plan.Finding {
 	var problems []plan.Finding
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
-		image, found := b.Image(name)
-		if !found {
+		if _, found := b.Image(name); !found {
 			problems = append(problems,
 				plan.Finding{Blocks: true,
 					Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s image",
 						b.Kubernetes, name),
 					Remedy: component.Recreate(b)})
 		}
-		list[name] = image
 	}
-	return list, problems
+	return problems
 }
 
 // controlPlane returns the step for one control plane node.
-func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images map[string]bundle.Part) (plan.Step,
-	error) {
-	c := in.Cluster
+func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Step, error) {
+	c, images := in.Cluster, map[string]bundle.Part{}
+	for _, name := range []string{apiServer, controllerManager, scheduler} {
+		images[name], _ = in.BundleFrom(transition.ControlPlaneBundle(in), h).Image(name)
+	}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
 	for _, name := range component.ControlPlanePods() {
 		s.Resources = append(s.Resources, component.OptionsOf(c, name).Required(c, h, name)...)

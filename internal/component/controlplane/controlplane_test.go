@@ -50,7 +50,7 @@ func testBundle() *bundle.Bundle {
 func steps(t *testing.T, c *cluster.Cluster, f facts.Host) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	s, problems := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f, "w1": f},
-		Bundle: testBundle()})
+		Bundle: bundle.NewSet(testBundle())})
 	if err := plan.Check(s, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}}); err != nil {
 		t.Error(err)
 	}
@@ -280,7 +280,7 @@ func TestBundleThatLacksImages(t *testing.T) {
 	b := testBundle()
 	b.Parts = b.Parts[1:2]
 	s, problems := Steps(component.Context{Cluster: load(t, hosts, ""), Hosts: map[string]facts.Host{"cp1": {}},
-		Bundle: b})
+		Bundle: bundle.NewSet(b)})
 	var got []string
 	for _, p := range problems {
 		if !p.Blocks || p.Host != "" {
@@ -375,7 +375,7 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 			settings := map[string]string{facts.TokenIssuer: issuers}
 			has[name] = facts.Host{Kubernetes: facts.Kubernetes{Settings: settings}}
 		}
-		s, _ := Steps(component.Context{Cluster: model, Hosts: has, Bundle: testBundle()})
+		s, _ := Steps(component.Context{Cluster: model, Hosts: has, Bundle: bundle.NewSet(testBundle())})
 		for _, r := range s[0].Resources {
 			if f, ok := r.(files.File); ok && strings.HasSuffix(f.Path, "/"+apiServer+".yaml") {
 				if got := flagsOf(string(f.Content), issuerFlag); got != c.want {

@@ -102,8 +102,7 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 // stepsOf returns a step for each member on a reachable host, the steps that write the bootstrap marker on those hosts
 // and on control plane nodes without a member, and the findings that block them.
 func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
-	image, found := in.Bundle.Image("etcd")
-	if !found {
+	if _, found := in.Bundle.Image("etcd"); !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the etcd image",
 				in.Bundle.Kubernetes),
@@ -119,6 +118,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		}
 	}
 	for _, h := range in.Reachable(in.Etcd.Hosts) {
+		image, _ := in.BundleOf(h).Image("etcd")
 		s, err := member(in, h, in.Hosts[h.Name], image)
 		if err != nil {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error(),

@@ -48,7 +48,7 @@ func testBundle() *bundle.Bundle {
 func steps(t *testing.T, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: hosts,
-		Bundle: testBundle()}, Etcd: c.MainEtcd()})
+		Bundle: bundle.NewSet(testBundle())}, Etcd: c.MainEtcd()})
 	if err := plan.Check(s, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}, {Name: cluster.EtcdHosts, AtOnce: 1},
 		{Name: cluster.MainMembers, AtOnce: 1}}); err != nil {
 		t.Error(err)
@@ -129,7 +129,7 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 func TestBundleWithoutEtcd(t *testing.T) {
 	c := load(t, three, "")
 	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": {}},
-		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1"}}, Etcd: c.MainEtcd()})
+		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1"})}, Etcd: c.MainEtcd()})
 	if len(s) > 0 || len(problems) != 1 || !problems[0].Blocks ||
 		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the etcd image" {
 		t.Errorf("%d steps, problems %v", len(s), problems)

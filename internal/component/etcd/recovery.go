@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -89,7 +90,7 @@ func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 
 // memberStep returns a step that runs the surviving member with additional flags.
 func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.Step, error) {
-	image, found := in.Bundle.Image("etcd")
+	image, found := in.BundleOf(in.Host).Image("etcd")
 	if !found {
 		return plan.Step{},
 			fmt.Errorf("the bundle for Kubernetes %s does not contain the etcd image; create it again with %s",
@@ -135,6 +136,9 @@ func MayRecover(in Input, host string) (again bool, err error) {
 					"nothing to recover: the etcd member on %s has quorum. Run \"kubewright status\" to see what "+
 						"is wrong, and \"kubewright apply\" to repair members", name)
 		}
+	}
+	if lacks := in.CheckBundles(*h, in.Bundle); lacks != nil {
+		return false, errors.New(lacks[0].String())
 	}
 	e := f.Kubernetes.EtcdOf(in.Etcd.Name)
 	has, image := e.DataDir, ""

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -76,7 +77,8 @@ func TestMayRecover(t *testing.T) {
 		{"unreachable host", "cp1", map[string]facts.Host{"cp2": survivor()}, false, "cp1 is unreachable"},
 	} {
 		cl := load(t, three, "")
-		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts, Bundle: testBundle()},
+		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts,
+Bundle: bundle.NewSet(testBundle())},
 			Etcd: cl.MainEtcd()}, c.host)
 		if c.want == "" && (err != nil || again != c.again) || c.want != "" &&
 			(err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -90,7 +92,7 @@ func TestRecovery(t *testing.T) {
 	in := RecoveryInput{
 		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": survivor(),
 			"cp2": survivor()},
-			Bundle: testBundle()}, Etcd: c.MainEtcd()},
+			Bundle: bundle.NewSet(testBundle())}, Etcd: c.MainEtcd()},
 		Host: *c.Host("cp1"), Others: []string{"cp2", "old"},
 	}
 	steps, err := Recovery(in)
@@ -126,14 +128,15 @@ func TestRecovery(t *testing.T) {
 		t.Errorf("want --force-new-cluster only in the first manifest:\n%s\nsecond manifest:\n%s", forced, usual)
 	}
 	// A later apply must not change the manifest.
-	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle()},
+	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts,
+Bundle: bundle.NewSet(testBundle())},
 		Etcd: c.MainEtcd()})
 	for _, s := range all {
 		if s.Host == "cp1" && s.Name == Step && manifestOf(t, s) != usual {
 			t.Errorf("apply would write\n%s\nafter\n%s", manifestOf(t, s), usual)
 		}
 	}
-	in.Bundle.Parts = nil
+	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	if _, err := Recovery(in); err == nil {
 		t.Error("Recovery succeeded without an etcd image")
 	}

@@ -26,14 +26,14 @@ func RestoredOn(e cluster.EtcdCluster) plan.Condition {
 // restoreSteps returns the steps that restore each member's data from the backup.
 func restoreSteps(in Input) ([]plan.Step, error) {
 	const name = "etcdutl"
-	program, found := component.Program(in.Bundle, name)
-	if !found {
+	if !in.Bundle.HasProgram(name) {
 		return nil,
 			fmt.Errorf("the bundle for Kubernetes %s does not contain the %s binary; create it again with %s",
 				in.Bundle.Kubernetes, name, in.Bundle.Request())
 	}
 	var steps []plan.Step
 	for _, h := range in.Etcd.Hosts {
+		program, _ := component.Program(in.BundleOf(h), name)
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Restored}, Requires: in.First(h.Name),
 			Resources: []resource.Resource{
 				dataDirectory(in.Etcd), program,

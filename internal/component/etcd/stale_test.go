@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -139,7 +140,7 @@ func TestStaleMemberStep(t *testing.T) {
 			}
 			hosts[name] = f
 		}
-		c := component.Context{Cluster: cl, Hosts: hosts, Bundle: testBundle()}
+		c := component.Context{Cluster: cl, Hosts: hosts, Bundle: bundle.NewSet(testBundle())}
 		all, _ := stepsOf(Input{Context: c, Etcd: e, Members: MembersOf(c, e)})
 		step := all[slices.IndexFunc(all, func(s plan.Step) bool { return s.Host == "cp3" && s.Name == e.Name })]
 		at := slices.IndexFunc(step.Resources, func(r resource.Resource) bool {

@@ -39,7 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
 			executable(f),
-			tools(in),
+			tools(in, h),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster, h, f), // before the sysctls that they provide

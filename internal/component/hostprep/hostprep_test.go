@@ -132,7 +132,7 @@ files:
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
-			in := component.Context{Cluster: model, Hosts: c.hosts, Bundle: testBundle(), All: others()}
+			in := component.Context{Cluster: model, Hosts: c.hosts, Bundle: bundle.NewSet(testBundle()), All: others()}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)
@@ -145,7 +145,7 @@ files:
 func TestOnlyHostsThatAnsweredHaveSteps(t *testing.T) {
 	hosts := both(server)
 	delete(hosts, "cp1")
-	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(),
+	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: bundle.NewSet(testBundle()),
 		FirstStep: "first"})
 	if len(steps) != 1 || steps[0].Host != "w1" || len(steps[0].Requires) != 1 ||
 		!slices.Equal(steps[0].Requires[0].Of, []plan.StepID{{Host: "w1", Name: "first"}}) {
@@ -165,7 +165,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	hosts := both(rocky)
 	steps := func(more string) []plan.Step {
 		c := load(t, more)
-		s, _ := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle(), All: others()})
+		s, _ := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: bundle.NewSet(testBundle()), All: others()})
 		return s
 	}
 	before := steps("")
@@ -282,8 +282,8 @@ func TestProblems(t *testing.T) {
 		none   bool
 	}{
 		{name: "nothing", change: func(*facts.Host) {}, none: true},
-		{name: "architecture", change: func(f *facts.Host) { f.Arch = "arm64" }, blocks: true,
-			says: "the host is linux/arm64, but the bundle for Kubernetes v1.37.1 is built for linux/amd64"},
+		{name: "no memory cgroup", change: func(f *facts.Host) { f.NoMemoryCgroup = true }, blocks: true,
+			says: "the memory cgroup is disabled"},
 		{name: "no systemd", change: func(f *facts.Host) { f.Systemd = 0 }, blocks: true,
 			says: "systemd is not running"},
 		{name: "old systemd", change: func(f *facts.Host) { f.Systemd = 238 }, blocks: true,
@@ -370,7 +370,7 @@ func TestProblems(t *testing.T) {
 			cp1 := server("10.0.0.11")
 			c.change(&cp1)
 			_, problems := Steps(component.Context{Cluster: load(t, c.more),
-				Hosts: map[string]facts.Host{"cp1": cp1, "w1": w1}, Bundle: testBundle()})
+				Hosts: map[string]facts.Host{"cp1": cp1, "w1": w1}, Bundle: bundle.NewSet(testBundle())})
 			var of []plan.Finding
 			for _, p := range problems {
 				if p.Host == "cp1" {
@@ -393,7 +393,8 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		f.OtherFirewalls = []string{"nftables.service"}
 		hosts[name] = f
 	}
-	_, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(), All: others()})
+	_, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: bundle.NewSet(testBundle()),
+All: others()})
 	for _, p := range problems {
 		if etcd := strings.Contains(p.Remedy, "2379-2380/tcp"); !strings.Contains(p.Remedy, "10250/tcp") ||
 			etcd != (p.Host == "cp1") {
@@ -409,7 +410,7 @@ func TestHostsWithoutInternalAddresses(t *testing.T) {
 	c := load(t, "- {name: w2, address: w2.example.com, roles: [worker]}\n")
 	hosts := both(server)
 	hosts["w2"] = server("10.0.0.22")
-	_, problems := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()})
+	_, problems := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].String(),
 		"w2: cannot determine the host's internal address") {
 		t.Errorf("unexpected findings: %v", problems)
@@ -422,7 +423,7 @@ func TestHostsTemplate(t *testing.T) {
 	f := server("10.0.0.11")
 	f.WritesHosts, f.HostsTemplate = "/etc/cloud/cloud.cfg: manage_etc_hosts: true", template
 	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f},
-		Bundle: testBundle()})
+		Bundle: bundle.NewSet(testBundle())})
 	texts := map[string]string{}
 	for _, r := range steps[0].Resources {
 		if b, ok := r.(files.Block); ok {
@@ -446,7 +447,7 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 		model := load(t, "")
 		model.HostPreparation.OpenFiles = c.open
 		steps, _ := Steps(component.Context{Cluster: model, Hosts: map[string]facts.Host{"cp1": f},
-			Bundle: testBundle()})
+			Bundle: bundle.NewSet(testBundle())})
 		limit, raised := -1, -1
 		for i, r := range steps[0].Resources {
 			switch r := r.(type) {

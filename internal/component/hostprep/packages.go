@@ -71,9 +71,9 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 // source returns where a host gets the user's packages, or nil for the bundle. Another source is used only if the
 // cluster file configures the host's package manager, because the package names may be specific to Debian and the host
 // may have no repository access.
-func source(in component.Context, f facts.Host) *ospackage.Source {
+func source(in component.Context, h v1alpha1.Host, f facts.Host) *ospackage.Source {
 	m := in.Cluster.HostPreparation.PackageManagers.ByName()[f.Packages]
-	if m.Source == v1alpha1.FromBundle || m.Source == "" && (Provides(in.Bundle, f) || len(m.Packages) == 0) {
+	if m.Source == v1alpha1.FromBundle || m.Source == "" && (Provides(in.BundleOf(h), f) || len(m.Packages) == 0) {
 		return nil
 	}
 	return &ospackage.Source{URL: m.URL(), Suite: m.Suite, Key: in.Cluster.PackageKeys[f.Packages]}
@@ -88,14 +88,14 @@ func requested(in component.Context, f facts.Host) []string {
 // partitionPackages splits the packages that a host needs into those that Kubewright manages and those that it has no
 // source for.
 func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Packages, noSource []string) {
-	p = ospackage.Packages{Source: source(in, f), Dir: bundle.PackagesDir}
+	p = ospackage.Packages{Source: source(in, h, f), Dir: bundle.PackagesDir}
 	if f.Packages != "apt" {
 		p.Manager = f.Packages
 	}
 	var own []string // packages whose services a component starts, even if the user also lists them
-	if Provides(in.Bundle, f) {
-		p.Repository = repository(in.Bundle, f.OS).Digest.String()
-		if !hostimage.Available(in.Bundle) {
+	if Provides(in.BundleOf(h), f) {
+		p.Repository = repository(in.BundleOf(h), f.OS).Digest.String()
+		if !hostimage.Available(in.BundleOf(h)) {
 			own = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}
@@ -146,11 +146,11 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 		return []plan.Finding{{Remedy: remedy,
 			Message: fmt.Sprintf(
 				"the host runs %s, but the bundle has packages for %s; these packages must already be installed: %s",
-				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.Bundle), strings.Join(noSource,
+				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)), strings.Join(noSource,
 					", "))}}
 	}
 	coming := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
-	if none := lacking(in.Bundle, f.OS, coming); p.Source == nil && len(none) > 0 {
+	if none := lacking(in.BundleOf(h), f.OS, coming); p.Source == nil && len(none) > 0 {
 		return []plan.Finding{{Blocks: true,
 			Message: "hostPreparation.packages lists packages that are not in the bundle: " + strings.Join(none, ", "),
 			Remedy: "\"kubewright bundle show --packages\" lists the available packages. Rebuild the bundle after " +

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
@@ -34,7 +35,8 @@ func TestPackagesAndTheirSources(t *testing.T) {
 		{"only the bundle", trixie, "packageManagers: {apt: {packages: [htop], source: bundle}}", "", "htop", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := component.Context{Cluster: load(t, "hostPreparation: {"+c.file+"}\n"), Bundle: testBundle(),
+			in := component.Context{Cluster: load(t, "hostPreparation: {"+c.file+"}\n"),
+Bundle: bundle.NewSet(testBundle()),
 				Hosts: map[string]facts.Host{"cp1": c.host}, All: others()}
 			got, says, blocks := "", "", false
 			for _, r := range packages(in, in.Cluster.Hosts[0], c.host) {

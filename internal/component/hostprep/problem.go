@@ -45,7 +45,7 @@ func problems(in component.Context) []plan.Finding {
 		if !answered {
 			continue
 		}
-		for _, p := range slices.Concat(checkSystem(in, f), unavailable(in, h, f), checkRequirements(in, h, f),
+		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
 			checkSize(h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
 			checkFirewall(in, h, f),
@@ -57,20 +57,14 @@ func problems(in component.Context) []plan.Finding {
 	return list
 }
 
-// checkSystem checks a host's architecture, systemd version, cgroups and kernel version.
-func checkSystem(in component.Context, f facts.Host) []plan.Finding {
+// checkSystem checks a host's systemd version, cgroups and kernel version.
+func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Blocks: true, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	warns := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Message: fmt.Sprintf(format, args...), Remedy: remedy})
-	}
-	os, arch, _ := strings.Cut(in.Bundle.Platform, "/")
-	if f.Arch != arch {
-		blocks("Use a host with the bundle's architecture, or a bundle for "+os+"/"+f.Arch,
-			"the host is %s/%s, but the bundle for Kubernetes %s is built for %s", os, f.Arch, in.Bundle.Kubernetes,
-			in.Bundle.Platform)
 	}
 	switch {
 	case f.Systemd == 0:
@@ -85,6 +79,11 @@ func checkSystem(in component.Context, f facts.Host) []plan.Finding {
 	if f.Cgroup == 0 {
 		blocks("Check that /sys/fs/cgroup is mounted; systemd normally mounts it",
 			"cgroups are not available, so container resources cannot be limited")
+	}
+	if f.NoMemoryCgroup && in.Cluster.HasKubelet(h) {
+		blocks("Add \"cgroup_enable=memory\" to the kernel command line and reboot. On Raspberry Pi OS, append it to "+
+			"the only line of /boot/firmware/cmdline.txt. In a container, delegate the memory controller",
+			"the memory cgroup is disabled, so the kubelet cannot start")
 	}
 	var kernel [2]int
 	if _, err := fmt.Sscanf(f.Kernel, "%d.%d", &kernel[0], &kernel[1]); err != nil {

@@ -21,10 +21,10 @@ var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "ip
 // the cluster file, unless an older bundle is or was in use.
 func needed(in component.Context, h v1alpha1.Host) []string {
 	f, names := in.Hosts[h.Name], slices.Concat(basePackages, in.All.Packages(in, h))
-	if hostimage.Available(in.Bundle) { // keep packages installed earlier: volumes and users may rely on them
+	if hostimage.Available(in.BundleOf(h)) { // keep packages installed earlier: volumes and users may rely on them
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
 	}
-	if Provides(in.Bundle, f) {
+	if Provides(in.BundleOf(h), f) {
 		for _, m := range missing(in, h, f) {
 			names = append(names, m.debian)
 		}
@@ -36,8 +36,8 @@ func needed(in component.Context, h v1alpha1.Host) []string {
 
 // tools returns the resources for the bundled host tools. Their path is the same for every version, so an update
 // restarts nothing.
-func tools(in component.Context) []resource.Resource {
-	image, found := hostimage.Find(in.Bundle, hostimage.Tools)
+func tools(in component.Context, h v1alpha1.Host) []resource.Resource {
+	image, found := hostimage.Find(in.BundleOf(h), hostimage.Tools)
 	if !found {
 		return nil
 	}
@@ -53,7 +53,7 @@ type hostRequirement struct {
 
 // missing returns the requirements that a host lacks and that no host image provides.
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirement {
-	c, node, older := in.Cluster, in.Cluster.IsNode(h), !hostimage.Available(in.Bundle)
+	c, node, older := in.Cluster, in.Cluster.IsNode(h), !hostimage.Available(in.BundleOf(h))
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
 	const rebuild = "this bundle cannot be used for the host until it is rebuilt"

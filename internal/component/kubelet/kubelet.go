@@ -41,11 +41,10 @@ const (
 // ProgramSteps returns a step that installs the Kubernetes binaries on each reachable host with a kubelet, or the
 // findings that block it. A running kubelet keeps using the binary that it was started from.
 func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
-	program, found := component.Program(in.Bundle, program)
-	if !found {
+	if !in.Bundle.HasProgram(program) {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s binary",
-				in.Bundle.Kubernetes, program.Name),
+				in.Bundle.Kubernetes, program),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 	var steps []plan.Step
@@ -53,9 +52,10 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if _, answered := in.Hosts[h.Name]; !answered || !in.Cluster.HasKubelet(h) {
 			continue
 		}
+		binary, _ := component.Program(in.BundleOf(h), program)
 		steps = append(steps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Programs},
-			Resources: append(component.Members(in.Bundle, program.Name), program),
+			Resources: append(component.Members(in.BundleOf(h), program), binary),
 			// Drain first: a kubelet that restarts after this step runs the new version.
 			Needs:    []plan.Goal{component.Prepared(h.Name), component.Drained(h.Name)},
 			Provides: []plan.Goal{component.Binaries(h.Name)},
@@ -67,8 +67,7 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 // Steps returns the kubelet step for each reachable host with a kubelet, and the findings that block it. The step runs
 // after the binaries are installed.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	program, found := component.Program(in.Bundle, program)
-	if !found {
+	if !in.Bundle.HasProgram(program) {
 		return nil, nil // ProgramSteps reports it
 	}
 	var steps []plan.Step
@@ -84,9 +83,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Correct kubelet.config in the cluster file"})
 			continue
 		}
+		binary, _ := component.Program(in.BundleOf(h), program)
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
-			Resources: resources(in, h, f, program, config),
+			Resources: resources(in, h, f, binary, config),
 			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), keyuse.Goal(in, h)},
 			Steady:  true, // a kubelet that has just started may miss a manifest change
 			Ensures: probes(in.Cluster, h),
@@ -168,7 +168,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		private(checkpoint.Config, config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.Bundle))),
+		private("/etc/systemd/system/"+unit, 
+			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{

@@ -49,12 +49,13 @@ func load(t *testing.T, hosts, more string) *cluster.Cluster {
 func input(c *cluster.Cluster, digit string, hosts map[string]facts.Host) component.Context {
 	return component.Context{
 		Cluster: c, Hosts: hosts,
-		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{{Kind: bundle.Programs, Name: "kubernetes",
+		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{{Kind: bundle.Programs,
+Name: "kubernetes",
 			Blobs: []bundle.Blob{{
 				Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(digit, 64)}, Size: 1000,
 				MediaType: bundle.ProgramLayer, Title: "kubernetes",
 				Commands: []string{"kubeadm", "kubectl", "kubelet"},
-			}}}}},
+			}}}}}),
 	}
 }
 
@@ -182,7 +183,7 @@ func TestMayLabel(t *testing.T) {
 
 func TestBundleWithoutKubernetes(t *testing.T) {
 	in := input(load(t, hosts, ""), "a", map[string]facts.Host{"w1": server})
-	in.Bundle.Parts = nil
+	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := ProgramSteps(in)
 	if len(steps) > 0 || len(problems) != 1 || !problems[0].Blocks ||
 		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the kubernetes binary" {

@@ -50,7 +50,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // restarted.
 func packages(in component.Context, h v1alpha1.Host) []string {
 	switch has := in.Hosts[h.Name].Ways; {
-	case hostimage.Available(in.Bundle) && !has.Packaged:
+	case hostimage.Available(in.BundleOf(h)) && !has.Packaged:
 		return nil
 	case in.Cluster.HoldsVIP(h) || has.Address:
 		return []string{"haproxy", "keepalived"}

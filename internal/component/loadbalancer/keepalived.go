@@ -41,10 +41,10 @@ func vipResources(in component.Context, h v1alpha1.Host, f facts.Host) []resourc
 	rules := files.NewFile(rulesPath, rules(c, h))
 	health := files.NewFile(healthScript, healthText)
 	health.Mode = 0o755
-	p := programOf(in, "keepalived")
+	p := programOf(in, h, "keepalived")
 	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f, p))
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
-	return slices.Concat(kernel.NftablesRules(hostimage.Nft(in, h.Name), RulesUnit,
+	return slices.Concat(kernel.NftablesRules(hostimage.Nft(in, h), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
 		[]resource.Resource{health}, p.unitResources(AddressUnit, config, unit))
 }

@@ -84,7 +84,7 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 
 // balancer returns the resources that run HAProxy on a host.
 func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
-	c, p := in.Cluster, programOf(in, "haproxy")
+	c, p := in.Cluster, programOf(in, h, "haproxy")
 	restartOn := []resource.Resource{files.NewFile("/etc/systemd/system/"+Unit, service(c, h, p))}
 	if c.HoldsVIP(h) && c.Endpoint.Keepalived.Statistics.Wanted() {
 		password := files.NewFile(passwordPath, environment(c.StatisticsPassword))

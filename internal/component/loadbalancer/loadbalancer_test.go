@@ -107,10 +107,11 @@ func TestSteps(t *testing.T) {
 		{"packages", ofIPv6},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := component.Context{Cluster: load(t, c.file), Hosts: only, Bundle: &bundle.Bundle{}}
+			in := component.Context{Cluster: load(t, c.file), Hosts: only, Bundle: bundle.NewSet(&bundle.Bundle{})}
 			for _, name := range []string{"host-haproxy", "host-keepalived", "host-tools"} {
 				if c.name != "packages" {
-					in.Bundle.Parts = append(in.Bundle.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
+					b := in.BundleOf(v1alpha1.Host{})
+b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
 				}
 			}
 			steps, problems := Steps(in)

@@ -24,8 +24,8 @@ type program struct {
 // programOf returns the program for the named host image, or the zero program if the bundle lacks that image. All of
 // /etc is bind-mounted, because a mount of a single file or directory would keep the old version after it is replaced.
 // The notify socket is mounted explicitly, because older systemd versions do not do so.
-func programOf(in component.Context, name string) program {
-	image, found := hostimage.Find(in.Bundle, name)
+func programOf(in component.Context, h v1alpha1.Host, name string) program {
+	image, found := hostimage.Find(in.BundleOf(h), name)
 	if !found {
 		return program{}
 	}

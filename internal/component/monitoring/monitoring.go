@@ -29,9 +29,8 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	if !in.Cluster.Monitoring.Wanted() {
 		return nil, nil
 	}
-	// Unpack a separate copy, because another step installs and removes the load balancer's copy.
-	image, found := hostimage.Unpacked(in.Bundle, bundle.HostImagePrefix+"haproxy", "metrics")
-	if !found {
+	const haproxy = bundle.HostImagePrefix + "haproxy"
+	if _, found := in.Bundle.Image(haproxy); !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
 				"monitoring needs the haproxy host image, which the bundle for Kubernetes %s does not contain",
@@ -40,6 +39,8 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	}
 	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		if wanted(in.Cluster, h) {
+			// Unpack a separate copy, because another step installs and removes the load balancer's copy.
+			image, _ := hostimage.Unpacked(in.BundleOf(h), haproxy, "metrics")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Needs:     []plan.Goal{component.Prepared(h.Name)},
 				Resources: resources(in.Cluster, h, image), Ensures: probes(in.Cluster, h)})

@@ -34,7 +34,7 @@ func input(t *testing.T, more string) component.Context {
 	}
 	image := bundle.Part{Kind: bundle.Image, Name: "kubewright.dev/" + bundle.HostImagePrefix + "haproxy:2"}
 	return component.Context{Cluster: &cluster.Cluster{Cluster: spec, MonitoringPassword: "secret"},
-		Hosts: map[string]facts.Host{"cp1": {}}, Bundle: &bundle.Bundle{Parts: []bundle.Part{image}}}
+		Hosts: map[string]facts.Host{"cp1": {}}, Bundle: bundle.NewSet(&bundle.Bundle{Parts: []bundle.Part{image}})}
 }
 
 func TestSteps(t *testing.T) {
@@ -48,7 +48,7 @@ func TestSteps(t *testing.T) {
 func TestOlderBundle(t *testing.T) {
 	for more, want := range map[string]int{"": 0, on: 1} {
 		in := input(t, more)
-		in.Bundle.Parts = nil
+		in.BundleOf(v1alpha1.Host{}).Parts = nil
 		if steps, problems := Steps(in); len(steps) > 0 || len(problems) != want {
 			t.Errorf("with %q: got %d steps, findings %v", more, len(steps), problems)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -21,7 +22,8 @@ func withCalico(t *testing.T, network string, had *facts.Calico) component.Conte
 	t.Helper()
 	in := input(t, "network: {"+network+"}\n")
 	for _, name := range calicoImages() {
-		in.Bundle.Parts = append(in.Bundle.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/" + name + ":v3"})
+		b := in.BundleOf(v1alpha1.Host{})
+b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/" + name + ":v3"})
 	}
 	f := in.Hosts["cp1"]
 	f.Kubernetes.Calico = had

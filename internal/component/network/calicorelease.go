@@ -58,7 +58,7 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 }
 
 // Lacking returns a blocking finding if the cluster needs Calico from the bundle and the bundle does not contain it.
-func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
+func Lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 	if _, has := b.Image("calico/node"); has || !slices.Contains(c.OptionalComponents(), "calico") {
 		return nil
 	}

@@ -193,7 +193,7 @@ func asKubelet(in component.Context, h v1alpha1.Host) kubeapi.API {
 }
 
 // image returns the full name of a plugin's image in the bundle.
-func image(b *bundle.Bundle, name string) (string, error) {
+func image(b *bundle.Set, name string) (string, error) {
 	p, found := b.Image(name)
 	if !found {
 		return "", fmt.Errorf("the bundle for Kubernetes %s does not contain the %s image", b.Kubernetes, name)

@@ -43,8 +43,8 @@ func input(t *testing.T, more string) component.Context {
 	}
 	in := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp1",
-		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1",
-			Parts: []bundle.Part{{Kind: bundle.Image, Name: "ghcr.io/flannel-io/flannel:v0.28.4"}}},
+		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
+			Parts: []bundle.Part{{Kind: bundle.Image, Name: "ghcr.io/flannel-io/flannel:v0.28.4"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 	for _, h := range spec.Hosts {
@@ -86,7 +86,7 @@ func TestSteps(t *testing.T) {
 
 func TestWithoutImage(t *testing.T) {
 	in := input(t, "")
-	in.Bundle.Parts = nil
+	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
 		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)

@@ -38,7 +38,7 @@ func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 		return list
 	}
 	rules := files.NewFile(masqueradePath, masqueradeRules(in.Cluster))
-	return append(list, kernel.NftablesRules(hostimage.Nft(in, h.Name), masqueradeUnit,
+	return append(list, kernel.NftablesRules(hostimage.Nft(in, h), masqueradeUnit,
 		"Rules for what Pods send out of the cluster", rules, masqueradeTables(in.Cluster)...)...)
 }
 

@@ -53,8 +53,8 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 }
 
 // Lacking returns a blocking finding if the cluster has a registry and the bundle does not contain one.
-func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
-	if _, has := b.Program(distribution); has || !c.HasRegistry() {
+func Lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
+	if b.HasProgram(distribution) || !c.HasRegistry() {
 		return nil
 	}
 	return []plan.Finding{component.Lacks(c, b, "the registry")}
@@ -76,7 +76,7 @@ func leaving(in component.Context) (list []plan.Finding) {
 
 func resources(in component.Context, h v1alpha1.Host, users files.File) []resource.Resource {
 	r := in.Cluster.Registry
-	program, _ := component.Program(in.Bundle, distribution)
+	program, _ := component.Program(in.BundleOf(h), distribution)
 	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(r, h))}
 	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
 		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 )
@@ -23,7 +24,8 @@ func TestChangeFinding(t *testing.T) {
 		{facts.Kubernetes{Runtime: "docker", KubeletVersion: "v1.36.8"}, "during a minor Kubernetes upgrade", true},
 		{facts.Kubernetes{Runtime: "docker", RuntimeDown: true}, "its images cannot be copied", true},
 	} {
-		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"), Bundle: testBundle(),
+		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"),
+Bundle: bundle.NewSet(testBundle()),
 			Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.is}}}
 		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
 			!strings.Contains(got.Message, c.says) {
@@ -46,7 +48,7 @@ func TestChangeBesideOwnDocker(t *testing.T) {
 	} {
 		f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: c.from}}
 		f.Docker.ContainerdRoot, f.Docker.ContainerdBundled = "/srv/containerd", c.from == "containerd"
-		in := component.Context{Cluster: load(t, "runtime: {"+c.to+"}\n"), Bundle: testBundle(),
+		in := component.Context{Cluster: load(t, "runtime: {"+c.to+"}\n"), Bundle: bundle.NewSet(testBundle()),
 			Hosts: map[string]facts.Host{"cp1": f}}
 		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
 			!strings.Contains(got.Message, c.says) {

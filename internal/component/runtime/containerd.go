@@ -37,7 +37,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 			f := in.Hosts[h.Name]
 			config := files.NewFile(container.ConfigPath, containerdConfig(r, f, pause))
-			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, f))
+			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, h, f))
 			list := []resource.Resource{
 				// containerd creates these directories itself, with these modes. They are declared so that they are
 				// removed with it.
@@ -121,7 +121,7 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
 
 // containerdService returns the upstream unit (containerd.service of v2.4), with the open files limit from the cluster
 // file.
-func containerdService(in component.Context, f facts.Host) string {
+func containerdService(in component.Context, h v1alpha1.Host, f facts.Host) string {
 	spared := "OOMScoreAdjust=-999\n"
 	if !f.RaisePriority {
 		spared = "" // systemd would fail to start the unit
@@ -133,7 +133,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + hostimage.ToolsInPath(in.Bundle) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
+` + hostimage.ToolsInPath(in.BundleOf(h)) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify

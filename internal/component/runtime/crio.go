@@ -46,7 +46,7 @@ func crioEngine(r v1alpha1.Runtime) engine {
 
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
-	conmon, _ := hostimage.Find(in.Bundle, "conmon") // present in every bundle with CRI-O
+	conmon, _ := hostimage.Find(in.BundleOf(h), "conmon") // present in every bundle with CRI-O
 	launcher := files.Link{Path: conmonDir, Target: conmon.Dir() + bundle.LaunchersDir}
 	list := slices.Concat([]resource.Resource{conmon, launcher}, crioDirectories(root), crioCAs(in.Cluster),
 		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})

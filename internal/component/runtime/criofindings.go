@@ -29,7 +29,7 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 			Message: "runtime.root " + r.Root + " contains podman's storage, which a reset would delete",
 			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}
-	for _, p := range in.Bundle.Parts {
+	for _, p := range in.BundleOf(h).Parts {
 		minor, kubernetes := semver.MajorMinor(p.Version), semver.MajorMinor(in.Bundle.Kubernetes)
 		if p.Kind == bundle.Programs && p.Name == r.Name && minor != kubernetes {
 			list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(

@@ -87,7 +87,7 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 // without socket activation.
 func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	known := facts.RuntimeNamed(v1alpha1.Docker)
-	tools, _ := hostimage.Find(in.Bundle, "cri-dockerd-tools") // present in every bundle with cri-dockerd
+	tools, _ := hostimage.Find(in.BundleOf(h), "cri-dockerd-tools") // present in every bundle with cri-dockerd
 	list := []resource.Resource{tools, files.Directory{Path: criDockerdRoot, Purge: true}}
 	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
 		list = append(list, file)

@@ -27,7 +27,7 @@ const (
 // dockerDaemon returns the resources that run the bundle's Docker.
 func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []resource.Resource {
 	f := in.Hosts[h.Name]
-	image, _ := hostimage.Find(in.Bundle, v1alpha1.Docker) // present in every bundle with cri-dockerd
+	image, _ := hostimage.Find(in.BundleOf(h), v1alpha1.Docker) // present in every bundle with cri-dockerd
 	home := files.Link{Path: facts.DockerHome, Target: image.Dir()}
 	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, r, f))
 	list := []resource.Resource{

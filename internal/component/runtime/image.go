@@ -35,11 +35,11 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 // newer control plane images, and keep the current ones for a rollback.
 func imagesOf(in component.Context, h v1alpha1.Host) []containerd.Image {
 	names := in.All.Images(in, h)
-	list := imagesFrom(in.Bundle, names)
+	list := imagesFrom(in.BundleOf(h), names)
 	if in.Ahead != nil {
 		ahead := slices.DeleteFunc(component.ControlPlanePods(),
 			func(n string) bool { return !slices.Contains(names, n) })
-		list = append(list, imagesFrom(in.Ahead, ahead)...)
+		list = append(list, imagesFrom(in.BundleFrom(in.Ahead, h), ahead)...)
 	}
 	return list
 }

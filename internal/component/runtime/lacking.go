@@ -11,10 +11,10 @@ import (
 )
 
 // Lacking returns a blocking finding for each runtime that the cluster uses and the bundle does not contain.
-func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
+func Lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 	var list []plan.Finding
 	for _, name := range []string{v1alpha1.CRIO, v1alpha1.Docker} {
-		if !slices.Contains(b.Optional, name) && slices.Contains(c.OptionalComponents(), name) {
+		if !b.Includes(name) && slices.Contains(c.OptionalComponents(), name) {
 			list = append(list, component.Lacks(c, b, name))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -28,7 +29,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 		}
 		f.Kubernetes.RuntimeRoot = root
 		steps, warnings := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f},
-			Bundle: testBundle()})
+			Bundle: bundle.NewSet(testBundle())})
 		got := plan.Wire(append(steps, member))[0].Restores
 		same := slices.EqualFunc(got, want, func(a, b resource.Probe) bool { return a.ID() == b.ID() })
 		if !same || len(warnings) != len(want) {

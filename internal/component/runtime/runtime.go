@@ -76,7 +76,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if keepsContainerd(in, h) {
 			e = onContainerd(e, in, h)
 		}
-		programs, pause, lacking := parts(in, e)
+		programs, pause, lacking := parts(in, h, e)
 		if len(lacking) > 0 {
 			return nil, lacking
 		}
@@ -111,14 +111,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // parts returns the binaries of an engine and the name of the pause image, with a finding for each one that the bundle
 // lacks.
-func parts(in component.Context, e engine) (programs []resource.Resource, pause string, problems []plan.Finding) {
-	b := in.Bundle
+func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource.Resource, pause string,
+	problems []plan.Finding) {
+	b := in.BundleOf(h)
 	lacks := func(what string) {
 		problems = append(problems,
 			plan.Finding{Blocks: true,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s", b.Kubernetes,
 					what),
-				Remedy: component.Recreate(b)})
+				Remedy: component.Recreate(in.Bundle)})
 	}
 	for _, name := range e.programs {
 		p, found := component.Program(b, name)

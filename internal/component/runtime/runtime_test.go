@@ -108,7 +108,7 @@ func TestSteps(t *testing.T) {
 		{"rocky", "", map[string]facts.Host{"cp1": rocky}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := component.Context{Cluster: load(t, c.more), Hosts: c.hosts, Bundle: testBundle(),
+			in := component.Context{Cluster: load(t, c.more), Hosts: c.hosts, Bundle: bundle.NewSet(testBundle()),
 				All: component.List{Component(), {Images: component.OnNodes("coredns", "agnhost"),
 					Links: []string{"cni0"}, Tables: []string{"ip kube-proxy"}, Chains: []string{"KUBE-"}}}}
 			steps, problems := Steps(in)
@@ -124,7 +124,7 @@ func TestSteps(t *testing.T) {
 func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	hosts := map[string]facts.Host{"cp1": server, "w1": server, "w2": server}
 	text := func(more string) string {
-		steps, _ := Steps(component.Context{Cluster: load(t, more), Hosts: hosts, Bundle: testBundle()})
+		steps, _ := Steps(component.Context{Cluster: load(t, more), Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
 		return plantest.Render(t, slices.DeleteFunc(steps, func(s plan.Step) bool { return s.Host == "w2" }), nil)
 	}
 	if before, after := text(""), text("- {name: w2, address: 10.0.0.22, roles: [worker]}\n"); before != after {
@@ -135,7 +135,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 // Files with passwords are marked secret, so that plans and encoded resources omit them, and only root can read them.
 func TestPasswordsAreSecret(t *testing.T) {
 	steps, _ := Steps(component.Context{Cluster: load(t, settings), Hosts: map[string]facts.Host{"w1": server},
-		Bundle: testBundle()})
+		Bundle: bundle.NewSet(testBundle())})
 	secret := []string{}
 	for _, r := range steps[0].Resources {
 		f, ok := r.(files.File)
@@ -233,7 +233,7 @@ func TestBundlesThatLackSomething(t *testing.T) {
 	b.Parts = slices.DeleteFunc(b.Parts,
 		func(p bundle.Part) bool { return p.Name == "runc" || p.ShortName() == "pause" })
 	steps, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": server},
-		Bundle: b})
+		Bundle: bundle.NewSet(b)})
 	var got []string
 	for _, p := range problems {
 		if !p.Blocks || p.Host != "" {

@@ -3,6 +3,7 @@ package timesync
 import (
 	"path"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -28,8 +29,8 @@ type daemon struct {
 	image *files.HostImage
 }
 
-func daemonOf(in component.Context, f facts.Host) daemon {
-	if image, found := hostimage.Find(in.Bundle, "chrony"); found {
+func daemonOf(in component.Context, h v1alpha1.Host, f facts.Host) daemon {
+	if image, found := hostimage.Find(in.BundleOf(h), "chrony"); found {
 		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift", client, &image}
 	}
 	if f.Packages == "dnf" {

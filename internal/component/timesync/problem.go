@@ -35,7 +35,7 @@ func Problems(in Input) []plan.Finding {
 		wrong := skewed(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
-		if follows && !hostimage.Available(in.Bundle) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
+		if follows && !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
 				Remedy:  "Rebuild the bundle, which then includes chrony for all hosts, or set timeSync.mode: leave"})

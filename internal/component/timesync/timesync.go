@@ -48,7 +48,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if !answered || !in.runs(f) {
 			continue
 		}
-		d := daemonOf(in.Context, f)
+		d := daemonOf(in.Context, h, f)
 		s := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Step},
 			Resources: d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),

@@ -76,7 +76,8 @@ func TestSteps(t *testing.T) {
 			model := load(t, c.more)
 			in := Input{Context: component.Context{Cluster: model, Hosts: fleet(model, c.hosts)}}
 			if c.name == "host-image" {
-				in.Bundle = &bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image, Name: "host-chrony", Digest: "d"}}}
+				in.Bundle = bundle.NewSet(&bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image,
+Name: "host-chrony", Digest: "d"}}})
 			}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, nil); err != nil {

@@ -22,6 +22,8 @@ type Saved struct {
 	// Kubernetes and Bundle identify the software bundle that the plan was made with.
 	Kubernetes string `json:"kubernetes"`
 	Bundle     string `json:"bundle"`
+	// OtherBundles holds the digests of the bundles for the hosts of other platforms, by platform.
+	OtherBundles map[string]string `json:"otherBundles,omitempty"`
 	// Digest is the result of Plan.Digest.
 	Digest string `json:"digest"`
 	Counts Counts `json:"counts"`

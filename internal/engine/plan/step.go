@@ -75,6 +75,9 @@ type Step struct {
 	// Incomplete marks a placeholder for steps of its host that could not be computed. Resources that no step mentions
 	// are then not known to be orphaned, so the host gets no cleanup.
 	Incomplete bool
+	// Unavailable marks a step whose resources could not be computed, for a reason that a blocking finding reports.
+	// The step fails although it has no changes.
+	Unavailable bool
 }
 
 // Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.

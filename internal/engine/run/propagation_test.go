@@ -133,3 +133,16 @@ func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 		}
 	})
 }
+
+// An unavailable step has no changes, but must not count as done.
+func TestUnavailableStepFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l lab
+		l.steps = append(l.steps, plan.Step{StepID: id("m1", "images"), Unavailable: true})
+		l.step(plan.Step{StepID: id("m2", "drain"), Requires: after(id("m1", "images"))}, disrupts)
+		l.step(plan.Step{StepID: id("m3", "other")}, adds)
+		if r, err := l.run(t, t.Context()); err != nil || l.at("end m2 drain") >= 0 || l.at("end m3 other") < 0 {
+			t.Errorf("%+v, %v: %q", r, err, l.log)
+		}
+	})
+}

@@ -239,7 +239,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
 			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
-		case blocked[s.Host] != "" && c != nil && c.Work():
+		case s.Unavailable, blocked[s.Host] != "" && c != nil && c.Work():
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:

@@ -50,6 +50,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.Kernel = g.text("/proc/sys/kernel/osrelease")
 	f.Memory = memory(g.text("/proc/meminfo"))
 	f.Cgroup = g.cgroup()
+	f.NoMemoryCgroup = g.lacksMemoryCgroup(f.Cgroup)
 	g.systemd(&f)
 	capabilities := boundingSet(g.text("/proc/1/status"))
 	f.RaisePriority = capabilities&(1<<unix.CAP_SYS_RESOURCE) != 0
@@ -206,6 +207,14 @@ func (g *gatherer) cgroup() int {
 		return 1
 	}
 	return 0
+}
+
+// lacksMemoryCgroup reports whether the cgroup hierarchy of the given version has no memory controller.
+func (g *gatherer) lacksMemoryCgroup(version int) bool {
+	if version == 2 {
+		return !slices.Contains(strings.Fields(g.text("/sys/fs/cgroup/cgroup.controllers")), "memory")
+	}
+	return version == 1 && !g.exists("/sys/fs/cgroup/memory")
 }
 
 // containers lists the values of systemd-detect-virt(1) that indicate a container.

@@ -42,7 +42,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 	corefile, problems := corefile(in)
-	problems = append(problems, missingPlugins(corefile, in.Bundle)...)
+	problems = append(problems, checkPlugins(in, corefile)...)
 	values := map[string]any{
 		"image": image.Name, "corefile": corefile, "replicas": in.Cluster.Addons.CoreDNS.Replicas,
 		"annotations": annotations(in),

@@ -34,8 +34,8 @@ func input(t *testing.T, more string, servers map[string][]string) component.Con
 	}
 	in := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp1",
-		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1",
-			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/coredns/coredns:v1.14.6"}}},
+		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
+			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/coredns/coredns:v1.14.6"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 	for name, list := range servers {
@@ -78,7 +78,7 @@ func TestTheUsersCorefileIsTakenAsItIs(t *testing.T) {
 
 func TestWithoutImage(t *testing.T) {
 	in := input(t, "", nil)
-	in.Bundle.Parts = nil
+	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
 		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)

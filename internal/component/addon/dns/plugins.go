@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -14,13 +15,26 @@ func omittedPlugins() []string {
 	return strings.Fields("azure clouddns dnstap geoip grpc grpc_server https3 nomad proxyproto quic route53 trace")
 }
 
-// missingPlugins returns a blocking finding for each use of a plugin that the image lacks, because CoreDNS would fail
-// to start. A pulled image is the upstream image and has all plugins.
-func missingPlugins(corefile string, b *bundle.Bundle) []plan.Finding {
-	if b.Pulled() {
-		return nil
+// checkPlugins returns findings about plugins that CoreDNS lacks. A pulled image is the upstream image and has all
+// plugins. If only another platform's image is built, the findings concern only the nodes of that platform.
+func checkPlugins(in component.Context, corefile string) (list []plan.Finding) {
+	if !in.Bundle.Pulled() {
+		return missingPlugins(corefile, in.Bundle.Request())
 	}
-	pull := b.Request()
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
+		if b := in.BundleOf(h); !b.Pulled() {
+			for _, f := range missingPlugins(corefile, b.Request()) {
+				f.Host = h.Name
+				list = append(list, f)
+			}
+		}
+	}
+	return list
+}
+
+// missingPlugins returns a blocking finding for each use of a plugin that a built image lacks, because CoreDNS would
+// fail to start. The request describes the built bundle.
+func missingPlugins(corefile string, pull bundle.Request) []plan.Finding {
 	pull.Build = false
 	var problems []plan.Finding
 	depth := 0

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 func TestCorefileWithAPluginThatWasLeftOut(t *testing.T) {
@@ -21,7 +23,7 @@ func TestCorefileWithAPluginThatWasLeftOut(t *testing.T) {
 		if len(problems) != min(len(want), 1) || want != "" && !strings.Contains(problems[0].Message, want) {
 			t.Errorf("%q: %v, want %q", corefile, problems, want)
 		}
-		in.Bundle.Parts[0].Verified = "its signature"
+		in.BundleOf(v1alpha1.Host{}).Parts[0].Verified = "its signature"
 		if _, problems := Steps(in); len(problems) > 0 {
 			t.Errorf("%q with upstream's image: %v", corefile, problems)
 		}

@@ -69,7 +69,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStart=` + image.Dir() + `/coredns -conf ` + corefilePath + `
-ExecStop=-+` + hostimage.Nft(in, h.Name) + ` add element ` + table + ` stopping { 53 timeout 2s }
+ExecStop=-+` + hostimage.Nft(in, h) + ` add element ` + table + ` stopping { 53 timeout 2s }
 TimeoutStopSec=10
 Restart=always
 RestartSec=1

@@ -20,8 +20,7 @@ const (
 // Steps returns the steps for each reachable node, and findings that describe the effect of the change on Pods.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
-	image, found := hostimage.Unpacked(in.Bundle, "coredns", "coredns")
-	if address.IsValid() && !found {
+	if _, found := in.Bundle.Image("coredns"); address.IsValid() && !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
@@ -44,6 +43,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		first.Resources = addressResources(in, h, addresses)
 		steps = append(steps, first)
 		if address.IsValid() {
+			image, _ := hostimage.Unpacked(in.BundleOf(h), "coredns", "coredns")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Requires:  []plan.Condition{plan.After(first.StepID)},
 				Resources: cacheResources(in, h, image), Ensures: cacheProbes()})

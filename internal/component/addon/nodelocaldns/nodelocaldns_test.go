@@ -37,7 +37,8 @@ func input(t *testing.T, more string, inUse bool) component.Context {
 		DNSCache: []facts.DNSCacheAddress{{Address: netip.MustParseAddr("169.254.20.10"), InUse: inUse}}}
 	return component.Context{Cluster: &cluster.Cluster{Cluster: spec},
 		Hosts:  map[string]facts.Host{"cp1": node, "e1": {}},
-		Bundle: &bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/coredns/coredns:v1"}}}}
+		Bundle: bundle.NewSet(&bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image,
+Name: "registry.k8s.io/coredns/coredns:v1"}}})}
 }
 
 func TestChangeOver(t *testing.T) {

@@ -4,6 +4,7 @@ package hostimage
 import (
 	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -54,8 +55,8 @@ func ToolsInPath(b *bundle.Bundle) string {
 
 // Nft returns the path of nft on a host. It prefers the host's own binary to the bundled one, because an older nft may
 // fail on rules that a newer nft wrote.
-func Nft(c component.Context, host string) string {
-	if Available(c.Bundle) && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
+func Nft(c component.Context, h v1alpha1.Host) string {
+	if Available(c.BundleOf(h)) && slices.Contains(c.Hosts[h.Name].Lacks, facts.Nft) {
 		return facts.ToolsDir + "/nft"
 	}
 	return facts.Nft

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 )
 
-// ControlPlaneBundle returns the bundle that provides the control plane binaries.
-func ControlPlaneBundle(c component.Context) *bundle.Bundle { return cmp.Or(c.Ahead, c.Bundle) }
+// ControlPlaneBundle returns the bundles that provide the control plane binaries.
+func ControlPlaneBundle(c component.Context) *bundle.Set { return cmp.Or(c.Ahead, c.Bundle) }
 
 // EmulatedVersion returns the minor version that the control plane binaries must emulate, such as "1.36", or "" if they
 // run as their own version.

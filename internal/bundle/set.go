@@ -1,0 +1,170 @@
+package bundle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// DefaultPlatform is preferred wherever bundles of several platforms would do. It was once the only platform, so adding
+// a bundle of another one to a store does not change what existing commands select.
+const DefaultPlatform = "linux/amd64"
+
+// Set holds the bundles of one Kubernetes version, one for each platform. One of them, the reference, determines the
+// names and versions that the whole cluster uses; the others are usable only if they agree with it.
+//
+// Digests differ between platforms, so a Set reveals them only through For. Code for cluster-wide objects uses the
+// other methods.
+type Set struct {
+	Kubernetes string // "v1.37.1"
+
+	reference *Bundle
+	others    map[string]*Bundle // by platform
+	// differences holds, by platform, the first way in which a bundle disagrees with the reference.
+	differences map[string]string
+}
+
+// NewSet returns the set of the reference and those available bundles that have its Kubernetes version. It returns nil
+// if the reference is nil.
+func NewSet(reference *Bundle, available ...*Bundle) *Set {
+	if reference == nil {
+		return nil
+	}
+	s := &Set{Kubernetes: reference.Kubernetes, reference: reference, others: map[string]*Bundle{},
+		differences: map[string]string{}}
+	for _, b := range available {
+		if b.Kubernetes == reference.Kubernetes && b.Platform != reference.Platform {
+			s.others[b.Platform], s.differences[b.Platform] = b, difference(reference, b)
+		}
+	}
+	return s
+}
+
+// Unusable explains why a set has no usable bundle for a host.
+type Unusable struct{ Reason, Remedy string }
+
+// For returns the bundle for a host of the given platform that needs the given optional components. An empty platform,
+// which an unreachable host has, selects the reference. A nil set has a nil bundle.
+//
+// If there is no usable bundle, For returns the reference together with the reason. The caller may use it to work out
+// which steps the host would have, but must not install it.
+func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
+	if s == nil {
+		return nil, nil
+	}
+	if platform == "" || platform == s.reference.Platform {
+		return s.reference, nil
+	}
+	b, found := s.others[platform]
+	if !found {
+		request := s.reference.Request()
+		request.Platform, request.With = platform, s.reference.Optional
+		return s.reference, &Unusable{
+			Reason: fmt.Sprintf("the host is %s, but the store has no bundle for Kubernetes %s on that platform",
+				platform, s.Kubernetes),
+			Remedy: fmt.Sprintf("Get it with %s, or import it", request)}
+	}
+	if how := s.differences[platform]; how != "" {
+		return s.reference, &Unusable{
+			Reason: fmt.Sprintf("the host is %s, but the bundles for Kubernetes %s differ between platforms: %s",
+				platform, s.Kubernetes, how),
+			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", b.Request(optional...),
+				s.reference.Request())}
+	}
+	if request := b.Request(optional...); len(request.With) > 0 {
+		return s.reference, &Unusable{
+			Reason: fmt.Sprintf("the host needs %s, which the bundle %s does not contain",
+				strings.Join(request.With, ", "), b.Name()),
+			Remedy: fmt.Sprintf("Add it with %s", request)}
+	}
+	return b, nil
+}
+
+// ImageName holds the properties of an image that are the same on all platforms.
+type ImageName struct {
+	Name       string // the full reference, including the tag
+	KubeadmTag string // kubeadm's default tag, if it differs
+}
+
+// Image returns the name of the image with the given short name.
+func (s *Set) Image(short string) (ImageName, bool) {
+	p, found := s.reference.Image(short)
+	return ImageName{Name: p.Name, KubeadmTag: p.KubeadmTag}, found
+}
+
+// HasProgram reports whether the reference contains the host binary with the given name.
+func (s *Set) HasProgram(name string) bool {
+	_, found := s.reference.Program(name)
+	return found
+}
+
+// Includes reports whether the reference contains an optional component.
+func (s *Set) Includes(optional string) bool { return slices.Contains(s.reference.Optional, optional) }
+
+// Pulled reports whether the reference was assembled from upstream's releases.
+func (s *Set) Pulled() bool { return s.reference.Pulled() }
+
+// Request returns the request that creates the reference again, with the given optional components added.
+func (s *Set) Request(with ...string) Request { return s.reference.Request(with...) }
+
+// difference describes the first image or binary of the reference that b lacks or has in another version. It returns ""
+// if there is none. Optional components that b does not include are ignored.
+func difference(reference, b *Bundle) string {
+	has := b.versions()
+	for _, p := range reference.Parts {
+		if slices.ContainsFunc(reference.Optional, func(name string) bool {
+			return p.belongsTo(name) && !slices.Contains(b.Optional, name)
+		}) {
+			continue
+		}
+		for _, want := range p.versions() {
+			switch version, found := has[want.what]; {
+			case !found:
+				return fmt.Sprintf("the %s is missing on %s", want.what, b.Platform)
+			case version != want.version:
+				return fmt.Sprintf("the %s is %s on %s, but %s on %s", want.what, version, b.Platform, want.version,
+					reference.Platform)
+			}
+		}
+	}
+	return ""
+}
+
+// belongsTo reports whether a part comes from an optional component or from its packages, such as debian-12-cri-o.
+func (p Part) belongsTo(optional string) bool {
+	return p.Component == optional || strings.HasSuffix(p.Component, "-"+optional)
+}
+
+// versioned is an image or a binary with the version that all platforms must agree on.
+type versioned struct{ what, version string }
+
+// versions returns the part's image or binaries. It omits the versions of host images and packages, because Debian
+// updates and rebuilds them for each architecture separately. It also omits the members of multi-call programs, which
+// only pulled bundles have.
+func (p Part) versions() (list []versioned) {
+	switch {
+	case p.Test:
+	case p.Kind == Image && strings.HasPrefix(p.ShortName(), HostImagePrefix):
+		list = append(list, versioned{what: p.ShortName() + " image"})
+	case p.Kind == Image:
+		list = append(list, versioned{p.ShortName() + " image", p.Name})
+	case p.Kind == Programs:
+		for _, blob := range p.Blobs {
+			if blob.MediaType == ProgramLayer && !strings.Contains(blob.Title, "+") {
+				list = append(list, versioned{blob.Title + " binary", p.Version})
+			}
+		}
+	}
+	return list
+}
+
+// versions returns the versions of all images and binaries, by description.
+func (b *Bundle) versions() map[string]string {
+	all := map[string]string{}
+	for _, p := range b.Parts {
+		for _, v := range p.versions() {
+			all[v.what] = v.version
+		}
+	}
+	return all
+}

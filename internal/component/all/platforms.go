@@ -1,0 +1,46 @@
+package all
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// checkBundles returns a blocking finding for each bundle that a reachable host needs and lacks. It includes the later
+// versions of an upgrade, so that all missing bundles are reported before the upgrade starts.
+func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []plan.Finding) {
+	sets := []*bundle.Set{c.Bundle}
+	for _, b := range w.upgrade().Path(wanted) {
+		sets = append(sets, bundle.NewSet(b, w.Bundles...))
+	}
+	for _, h := range c.Reachable(c.Cluster.Hosts) {
+		list = append(list, c.CheckBundles(h, sets...)...)
+		if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // its binaries test the backup before the upgrade
+			list = append(list, c.CheckBundles(h, c.Leaves)...)
+		}
+	}
+	return list
+}
+
+// withoutUnusableBundles empties the steps of hosts that lack a bundle, which were computed from the bundle of another
+// platform. The steps remain and fail, as those of an unreachable host do, so nothing that depends on them runs.
+func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.Step {
+	lacking := map[string]bool{}
+	for _, f := range findings {
+		if f.Kind == plan.KindBundle {
+			lacking[f.Host] = true
+		}
+	}
+	for i := range steps {
+		if s := &steps[i]; lacking[s.Host] {
+			s.Resources, s.Ensures, s.Incomplete, s.Unavailable = nil, nil, true, true
+			// Add-ons do not wait for the images of an unreachable node either.
+			s.Provides = slices.DeleteFunc(slices.Clone(s.Provides),
+				func(g plan.Goal) bool { return g == component.NodeImages })
+		}
+	}
+	return steps
+}
