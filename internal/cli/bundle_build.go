@@ -31,6 +31,10 @@ apt downloads the packages if it has Debian sources. Otherwise, or with --mirror
 downloaded without apt and verified against Debian's keyring. The package repository for hostPreparation.packages is
 included only if apt downloads and apt-utils is installed.
 
+With --platform, it cross-compiles for linux/arm64 on amd64, or the reverse. That also requires a cross compiler
+(Debian package gcc-aarch64-linux-gnu or gcc-x86-64-linux-gnu) and qemu-user-static, which runs the binaries to check
+their versions and record their flags.
+
 Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
 Optional components (calico, cri-o, docker and registry) are added with --with. Later builds of the same Kubernetes
@@ -39,6 +43,7 @@ version keep them until you pass --without.`,
   kubewright bundle build --file cluster.yaml
   kubewright bundle build --kubernetes v1.36.4
   kubewright bundle build --with calico
+  kubewright bundle build --platform linux/arm64
   kubewright bundle build --update-packages`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -186,7 +186,7 @@ func (c Component) QueriedBinaries() []string { return queriedBinaries[c.name] }
 
 // QuerySettings runs a binary and adds the settings from its --help output to s.
 func QuerySettings(ctx context.Context, file string, s *bundle.Settings) error {
-	help, err := runWithFlag(ctx, file, "--help", filepath.Dir(file))
+	help, err := toolchain{}.runWithFlag(ctx, file, "--help", filepath.Dir(file))
 	if err != nil {
 		return err
 	}

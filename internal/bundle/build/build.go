@@ -171,7 +171,7 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*bundle.
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
 	for i, c := range w.components {
-		if w.components[i], err = c.withOwnSource(temp); err != nil {
+		if w.components[i], err = b.tools.forTarget(c).withOwnSource(temp); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
@@ -183,7 +183,7 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*bundle.
 		return nil, err
 	}
 	for _, c := range w.components {
-		built, err := b.component(ctx, c)
+		built, err := b.component(ctx, c, update)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
@@ -252,9 +252,12 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 		}
 		if cached, err := loadRecord(b.store, c.name, key, &record{}); err != nil {
 			return err
-		} else if !cached {
+		} else if !cached || update && len(c.sysrootPackages) > 0 {
 			missing = append(missing, c)
 		}
+	}
+	if len(missing) > 0 && b.tools.machine != "" {
+		missing = append(missing, b.tools.emulatorRequirement())
 	}
 	for _, d := range w.distributions {
 		key, err := d.key(b.tools)
@@ -346,18 +349,22 @@ func (b *builder) key(c Component) (string, error) {
 	return c.key(b.tools, "go")
 }
 
-func (b *builder) component(ctx context.Context, c Component) (record, error) {
+func (b *builder) component(ctx context.Context, c Component, update bool) (record, error) {
 	key, err := b.key(c)
 	if err != nil {
 		return record{}, err
 	}
 	var r record
-	err = b.once(ctx, c.name, key, false, &r, func(dir string, say func(string)) error {
+	again := update && len(c.sysrootPackages) > 0
+	err = b.once(ctx, c.name, key, again, &r, func(dir string, say func(string)) error {
 		sum, err := c.sourceSum()
 		if err != nil {
 			return err
 		}
-		tools := b.tools
+		tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), say)
+		if err != nil {
+			return err
+		}
 		tools.temp = filepath.Join(dir, "tmp") // the go command leaves files there when interrupted
 		if err := os.Mkdir(tools.temp, 0o755); err != nil {
 			return err

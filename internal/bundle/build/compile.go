@@ -32,6 +32,8 @@ type toolchain struct {
 	cc           string            // "gcc (Debian 12.2.0-14+deb12u1) 12.2.0"; empty if not installed
 	settings     map[string]string // preserved user settings: cache locations and module sources
 	temp         string            // temporary directory; empty for the system default
+	machine      string            // GNU name of the target architecture in a cross build, "aarch64"; otherwise empty
+	sysroot      string            // directory with libraries of the target architecture; empty if none are needed
 }
 
 var goRelease = regexp.MustCompile(`^go1\.[0-9]+(\.[0-9]+|rc[0-9]+)$`)
@@ -47,7 +49,11 @@ var userSettings = []string{
 // enough for all components, so that the go command can download that version before the build starts.
 func newToolchain(ctx context.Context, platform, distro string) (toolchain, error) {
 	goos, goarch, _ := strings.Cut(platform, "/")
-	t := toolchain{goos: goos, goarch: goarch}
+	machine, err := crossMachine(goarch)
+	if err != nil {
+		return toolchain{}, err
+	}
+	t := toolchain{goos: goos, goarch: goarch, machine: machine}
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"env", "-json", "GOVERSION"}, userSettings)...)
 	cmd.Dir = distro
 	var stderr strings.Builder
@@ -64,7 +70,7 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 	}
 	t.version = t.settings["GOVERSION"]
 	delete(t.settings, "GOVERSION")
-	if out, err := exec.CommandContext(ctx, "gcc", "--version").Output(); err == nil {
+	if out, err := exec.CommandContext(ctx, t.compiler(), "--version").Output(); err == nil {
 		t.cc, _, _ = strings.Cut(string(out), "\n")
 	}
 	return t, ctx.Err()
@@ -95,6 +101,7 @@ func (t toolchain) env(cgo bool) []string {
 	if t.temp != "" {
 		env = append(env, "TMPDIR="+t.temp)
 	}
+	env = append(env, t.crossEnv()...)
 	// Pin the toolchain to the version that newToolchain found. A development version cannot be downloaded, so use the
 	// local one.
 	toolchain := "local"
@@ -324,7 +331,7 @@ func (t toolchain) compileC(ctx context.Context, c Component, prog Program, upst
 	for _, f := range prog.CFlags {
 		args = append(args, c.expand(f))
 	}
-	return t.run(ctx, upstream, true, io.Discard, nil, "gcc", append(args, prog.C)...)
+	return t.run(ctx, upstream, true, io.Discard, nil, t.compiler(), append(args, prog.C)...)
 }
 
 // checkDeclared verifies that the upstream source declares the version that the release file specifies.
@@ -345,9 +352,6 @@ func (c Component) checkDeclared(upstream string) error {
 
 // checkVersions runs each of a component's binaries and verifies that it reports the component's version.
 func (t toolchain) checkVersions(ctx context.Context, c Component, built map[string]string, dir string) error {
-	if t.goos != runtime.GOOS || t.goarch != runtime.GOARCH {
-		return nil // cross-compiled binaries cannot run here
-	}
 	// Match the whole version number: 1.37.1 must not match 1.37.10.
 	number := regexp.MustCompile(`(^|[^0-9.])` + regexp.QuoteMeta(c.expand("${number}")) + `($|[^0-9.])`)
 	for _, p := range c.Programs {
@@ -363,10 +367,7 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 			if err := os.Symlink(built[p.Name], link); err != nil {
 				return err
 			}
-			run := exec.CommandContext(ctx, link, cmd.Version...)
-			run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
-			run.WaitDelay = time.Second
-			out, err := run.CombinedOutput()
+			out, err := t.query(ctx, dir, link, cmd.Version...)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

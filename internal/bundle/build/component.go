@@ -32,6 +32,9 @@ type Component struct {
 	name, dir string
 	version   Version
 	pin       pin
+	// sysrootPackages lists the Debian packages of the target architecture that a cross build links against. As
+	// for distributions, the cache key does not cover their versions, and Options.UpdatePackages forces a rebuild.
+	sysrootPackages []string
 }
 
 // Declared names a file in the upstream module and a line that the file must contain.

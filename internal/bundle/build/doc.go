@@ -1,5 +1,5 @@
-// Package build creates bundles. It compiles node software from the upstream Go modules, collects the packages that
-// hosts need from the workstation's distribution, and adds both to a store.
+// Package build creates bundles. It compiles node software from the upstream Go modules, collects the Debian
+// packages that hosts need, and adds both to a store. It can cross-compile between amd64 and arm64 (cross.go).
 //
 // The directory distro/ defines what is built: a file for each Kubernetes minor version (Release), a directory for each
 // component (Component) and a file for each distribution (Distribution). This package only implements the build steps.

@@ -11,6 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
+const installC = "Install gcc, pkg-config, and the headers and static libraries of the C library and libseccomp. " +
+	"On Debian or Ubuntu: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"
+
 // fixes maps regular expressions for common errors in tool output to advice for the user.
 var fixes = []struct{ says, fix string }{
 	{`SECURITY ERROR|checksum mismatch`,
@@ -27,10 +30,10 @@ var fixes = []struct{ says, fix string }{
 	{`signal: killed|terminated with signal 9|cannot allocate memory`,
 		"a compiler was killed, most likely because it ran out of memory: linking Kubernetes needs 4 GB"},
 	{`(gcc|cc|clang)": executable file not found|C compiler .* not found|cc1: .*not found|collect2`,
-		"a C compiler or C library is missing. On Debian: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"},
+		"a C compiler or C library is missing. " + installC},
 	{
 		`pkg-config.*not found|was not found in the pkg-config search path|fatal error: .*\.h: No such file|cannot find -l`,
-		"a C library is missing. On Debian: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"},
+		"a C library is missing. " + installC},
 	{`go\.mod requires go >= |go: download go1\.`,
 		"the installed Go version is too old for the upstream source: install the required version, or let the go " +
 			"command download it (go env -w GOTOOLCHAIN=auto)"},

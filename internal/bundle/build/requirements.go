@@ -27,15 +27,17 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 		}
 	}
 	for _, c := range components {
-		compiler := true
+		compiler := "gcc" // or the cross compiler
 		for _, p := range c.Requires.Programs {
-			if _, err := exec.LookPath(p); err != nil {
-				compiler = compiler && p != "gcc"
+			if strings.HasSuffix(p, "gcc") {
+				compiler = p
+			}
+			if !installed(p) {
 				lack("the program "+p, c.name, c.Requires.Packages)
 			}
 		}
 		for _, l := range c.Requires.Libraries {
-			if compiler && !canLink(ctx, dir, l) {
+			if installed(compiler) && !canLink(ctx, dir, compiler, l) {
 				lack("the static library "+l+" with its headers", c.name, c.Requires.Packages)
 			}
 		}
@@ -64,7 +66,7 @@ func installed(program string) bool {
 }
 
 // canLink reports whether a test program can be linked statically against library.
-func canLink(ctx context.Context, dir, library string) bool {
+func canLink(ctx context.Context, dir, compiler, library string) bool {
 	const source = "int main(void) { return 0; }\n"
 	file := filepath.Join(dir, "try.c")
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
@@ -74,7 +76,7 @@ func canLink(ctx context.Context, dir, library string) bool {
 	if header == "" {
 		header = library + ".h"
 	}
-	cmd := exec.CommandContext(ctx, "gcc", "-static", "-include", header, "-o", filepath.Join(dir, "try"), file,
+	cmd := exec.CommandContext(ctx, compiler, "-static", "-include", header, "-o", filepath.Join(dir, "try"), file,
 		fmt.Sprintf("-l%s", library))
 	return cmd.Run() == nil
 }

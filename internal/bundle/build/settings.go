@@ -10,13 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
-	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -43,9 +40,9 @@ type settingsRecord struct {
 func (n settingsRecord) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
 
 // settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
-// It returns nil if the component has no user-configurable settings or its binaries cannot run on this machine.
+// It returns nil if the component has no user-configurable settings.
 func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.Descriptor, error) {
-	if queriedBinaries[c.name] == nil || b.tools.goos != runtime.GOOS || b.tools.goarch != runtime.GOARCH {
+	if queriedBinaries[c.name] == nil {
 		return nil, nil
 	}
 	source, err := ask.ReadFile("ask/" + c.name + ".go")
@@ -110,7 +107,8 @@ func (b *builder) querySettings(
 	if err := tools.run(ctx, c.pin.dir, c.Build.Cgo, nil, nil, "go", args...); err != nil {
 		return nil, err
 	}
-	output, err := tools.output(ctx, dir, program, "settings")
+	line := tools.commandLine(program, "settings")
+	output, err := tools.output(ctx, dir, line[0], line[1:]...)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +129,7 @@ func (b *builder) querySettings(
 			if !slices.Contains(queriedBinaries[c.name], name) {
 				continue
 			}
-			help, err := runWithFlag(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), "--help", dir)
+			help, err := tools.runWithFlag(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), "--help", dir)
 			if err != nil {
 				return nil, err
 			}
@@ -182,11 +180,8 @@ func (c Component) queriedPart(built record) bundle.Part {
 
 // runWithFlag runs a program with one flag and returns its combined output, because etcd writes part of it to standard
 // error.
-func runWithFlag(ctx context.Context, program, flag, dir string) (string, error) {
-	run := exec.CommandContext(ctx, program, flag)
-	run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
-	run.WaitDelay = time.Second
-	out, err := run.CombinedOutput()
+func (t toolchain) runWithFlag(ctx context.Context, program, flag, dir string) (string, error) {
+	out, err := t.query(ctx, dir, program, flag)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
