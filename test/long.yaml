@@ -19,6 +19,13 @@ setups:
   oldest: make bundles && for v in v1.36.8 v1.35.12; do bin/kubewright bundle build --kubernetes $v; done
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
+  qemu-arm64: hack/install-packages.sh qemu-system-arm qemu-user-static
+  cross-tools: hack/install-packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross pkg-config qemu-user-static
+  # The arm64 bundle has its own store, because other tests and older releases expect one platform in the default one.
+  arm64: >-
+    hack/install-packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static && make bundles &&
+    bin/kubewright bundle build --platform linux/arm64
+    --store "${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles-arm64"
 
 # Names for sets of paths, for use in covers.
 areas:
@@ -74,6 +81,10 @@ tests:
     run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
     needs: [calico]
     covers: [network]
+  - name: cross-build
+    run: go test -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
+    needs: [cross-tools]
+    covers: [internal/bundle/build]
   - name: reencryption
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     needs: [bundles]
@@ -377,6 +388,14 @@ tests:
   - name: TestVirtualNode
     needs: [bundles, qemu]
     covers: [hosts, nodes, test/e2e/vm-run.sh, test/e2e/virtualnode_test.go]
+  - name: TestArm64Boots
+    needs: [qemu-arm64]
+    covers: [test/e2e/vm-run.sh, test/e2e/virtualnode_test.go, test/e2e/virtualarm64_test.go]
+  - name: TestArm64Worker
+    needs: [arm64, qemu-arm64]
+    covers: [agent, engine, bundle, hosts, nodes, test/e2e/vm-run.sh, test/e2e/virtualnode_test.go,
+      test/e2e/virtualarm64_test.go]
+    timeout: 90m
   - name: TestVirtualCRIO
     needs: [crio, qemu]
     covers: [runtime, test/e2e/vm-run.sh, test/e2e/virtualcrio_test.go]

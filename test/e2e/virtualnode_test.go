@@ -172,9 +172,17 @@ if [ ! -e /swap ]; then
 fi
 exec sleep infinity`
 
-// virtualMachine starts a virtual machine with 4 CPUs, 6 GiB of memory and the test/testserver image in /work-in. It is
-// stopped when the test ends.
+// virtualMachine starts an amd64 virtual machine with 4 CPUs, 6 GiB of memory and the test/testserver image in
+// /work-in. It is stopped when the test ends.
 func (o operator) virtualMachine(t *testing.T) virtualMachine {
+	t.Helper()
+	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image")
+	return o.startVM(t, image, "VM_CPUS=4", "VM_MEM=6144", "VM_TIMEOUT=3000")
+}
+
+// startVM starts a virtual machine with the given settings of vm-run.sh, and waits for SSH. It writes image to
+// /work-in/testserver.tar.
+func (o operator) startVM(t *testing.T, image string, settings ...string) virtualMachine {
 	t.Helper()
 	at := func(host byte) string {
 		a := netip.MustParseAddr(o.address(t, "m1")).As4()
@@ -188,13 +196,14 @@ func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	must(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/ssh_host_ed25519_key")
 	o.write(t, o.home+"/.ssh/known_hosts",
 		must(t, "cat", keys+"/known_hosts")+vm.address+" "+must(t, "cat", dir+"/ssh_host_ed25519_key.pub"))
-	o.write(t, dir+"/testserver.tar",
-		must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image"))
+	o.write(t, dir+"/testserver.tar", image)
 	must(t, "nsenter", "--net="+o.network(), "sh", "-c", "ip tuntap add vm mode tap && ip link set vm master switch up")
 
 	cmd := exec.Command("./vm-run.sh", dir, firstBoot)
-	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2", "VM_CPUS=4",
-		"VM_MEM=6144", "VM_TIMEOUT=3000")
+	console := filepath.Join(t.TempDir(), "console")
+	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2",
+		"VM_LOG="+console)
+	cmd.Env = append(cmd.Env, settings...)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -205,7 +214,9 @@ func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	}()
 	t.Cleanup(func() {
 		if t.Failed() {
+			t.Log("the end of the console:\n" + run(t, "tail", "-n", "150", console).stdout)
 			t.Log(vm.run(t, "systemctl --failed; crictl ps -a; journalctl -n 20 -u kubewright-*; "+
+				"journalctl -n 20 -u containerd; "+
 				"journalctl -n 40 -u kubelet; tail -n 8 /var/log/containers/*").stdout)
 		}
 		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
