@@ -394,7 +394,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		hosts[name] = f
 	}
 	_, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: bundle.NewSet(testBundle()),
-All: others()})
+		All: others()})
 	for _, p := range problems {
 		if etcd := strings.Contains(p.Remedy, "2379-2380/tcp"); !strings.Contains(p.Remedy, "10250/tcp") ||
 			etcd != (p.Host == "cp1") {

@@ -134,13 +134,26 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 	return []resource.Resource{p}
 }
 
-// unavailable returns findings for the packages that a host needs but that Kubewright cannot install.
+// unavailable returns findings for the packages that a host needs but that Kubewright cannot install. A package
+// in the cluster file that has no source blocks a new host.
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
+	// The facts do not list installed packages. On an existing host, the user may have installed them by hand.
+	users := requested(in, f)
+	listed := slices.DeleteFunc(slices.Clone(noSource), func(name string) bool { return !slices.Contains(users, name) })
+	if len(listed) > 0 && f.Identity.Cluster == "" {
+		remedy := "Remove them from hostPreparation, and install them yourself"
+		if f.Packages != "" {
+			remedy += ", or " + setSource
+		}
+		return []plan.Finding{{Blocks: true, Remedy: remedy,
+			Message: fmt.Sprintf("no source supplies the packages %s: the host runs %s, but the bundle has packages for %s",
+				strings.Join(listed, ", "), cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)))}}
+	}
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"
-		if f.Packages != "" && p.Source == nil && len(requested(in, f)) > 0 {
+		if f.Packages != "" && p.Source == nil && len(users) > 0 {
 			remedy += "; for packages listed in the cluster file, you can also " + setSource
 		}
 		return []plan.Finding{{Remedy: remedy,

@@ -2,12 +2,14 @@ package hostprep
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
 
@@ -16,6 +18,8 @@ func TestPackagesAndTheirSources(t *testing.T) {
 	debian, rhel := server("10.0.0.11"), rocky("10.0.0.11")
 	trixie := debian
 	trixie.OS.Version = "13"
+	existing := trixie
+	existing.Identity.Cluster = "x"
 	upgraded := trixie
 	upgraded.Brought = []string{"xfsprogs"}
 	for _, c := range []struct {
@@ -24,20 +28,21 @@ func TestPackagesAndTheirSources(t *testing.T) {
 		file, want, says string
 		blocks           bool
 	}{
-		{"Debian package names on Rocky", rhel, "packages: [nfs-common]", "", "nfs-common", false},
-		{"no source on Debian 13", trixie, "packages: [nfs-common]", "", "packageManagers.apt.source", false},
+		{"Debian package names on Rocky", rhel, "packages: [nfs-common]", "", "no source supplies", true},
+		{"no source on Debian 13", trixie, "packages: [nfs-common]", "", "packageManagers.apt.source", true},
+		{"no source on an existing host", existing, "packages: [nfs-common]", "", "nfs-common", false},
 		{"installed packages are kept", upgraded, "packages: [xfsprogs]", "apt [xfsprogs] bundle", "", false},
 		{"mixed, Rocky", rhel, mixed, "dnf [nfs-utils xfsprogs] host", "installed: chrony, conntrack", false},
 		{"mixed, Debian 13", trixie, mixed, "apt [nfs-common xfsprogs] host", "", false},
 		{"mixed, Debian 12", debian, mixed, "apt [nfs-common xfsprogs] bundle", "not in the bundle: nfs-common", true},
 		{"a component's package", debian, "packages: [chrony, htop], packageManagers: {apt: {source: host}}",
 			"apt [htop] host", "", false},
-		{"only the bundle", trixie, "packageManagers: {apt: {packages: [htop], source: bundle}}", "", "htop", false},
+		{"only the bundle", trixie, "packageManagers: {apt: {packages: [htop], source: bundle}}", "", "htop", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			in := component.Context{Cluster: load(t, "hostPreparation: {"+c.file+"}\n"),
-Bundle: bundle.NewSet(testBundle()),
-				Hosts: map[string]facts.Host{"cp1": c.host}, All: others()}
+				Bundle: bundle.NewSet(testBundle()),
+				Hosts:  map[string]facts.Host{"cp1": c.host}, All: others()}
 			got, says, blocks := "", "", false
 			for _, r := range packages(in, in.Cluster.Hosts[0], c.host) {
 				p := r.(ospackage.Packages)
@@ -51,5 +56,22 @@ Bundle: bundle.NewSet(testBundle()),
 				t.Errorf("got packages %q; blocks: %t; findings: %s", got, blocks, says)
 			}
 		})
+	}
+}
+
+func TestBundleWithoutRepository(t *testing.T) {
+	b := testBundle()
+	b.Parts = slices.DeleteFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages })
+	for file, want := range map[string]bool{
+		"":                     false,
+		"packages: [xfsprogs]": true,
+		"packages: [xfsprogs], packageManagers: {apt: {source: host}}": false,
+	} {
+		_, findings := Steps(component.Context{Cluster: load(t, "hostPreparation: {"+file+"}\n"),
+			Bundle: bundle.NewSet(b),
+			Hosts:  map[string]facts.Host{"cp1": server("10.0.0.11")}, All: others()})
+		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks }) != want {
+			t.Errorf("with %q: %+v", file, findings)
+		}
 	}
 }
