@@ -12,7 +12,7 @@ func TestPushToAnotherRegistry(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	for flags, want := range map[string]string{
-		"":              "bundle build",
+		"":              "bundle pull --store",
 		"-f other.yaml": "apply only to the cluster's own registry",
 		"--save-ca a":   "apply only to the cluster's own registry",
 		"--username a":  "must be used together",

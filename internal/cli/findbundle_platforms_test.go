@@ -46,7 +46,7 @@ func TestSavedPlanNamesEveryBundle(t *testing.T) {
 	}
 	arm.Digest = "rebuilt"
 	if _, err := savedReference(stored, saved); err == nil || !strings.Contains(err.Error(),
-"linux/arm64 has changed") {
+		"linux/arm64 has changed") {
 		t.Errorf("after a rebuild: %v", err)
 	}
 }

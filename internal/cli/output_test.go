@@ -28,7 +28,7 @@ import (
 type memoryCluster struct {
 	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
 	connect  fleet.Connect
-	arch string // the architecture that the host reports
+	arch     string // the architecture that the host reports
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {

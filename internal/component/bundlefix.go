@@ -13,6 +13,6 @@ func Recreate(b *bundle.Set) string { return "Create the bundle again with " + b
 // that the cluster needs, so that the user runs only one.
 func Lacks(c *cluster.Cluster, b *bundle.Set, what string) plan.Finding {
 	return plan.Finding{Blocks: true,
-Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain " + what,
-		Remedy: "Add it with " + b.Request(c.OptionalComponents()...).String()}
+		Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain " + what,
+		Remedy:  "Add it with " + b.Request(c.OptionalComponents()...).String()}
 }

@@ -23,7 +23,7 @@ func (c Context) CheckBundles(h v1alpha1.Host, sets ...*bundle.Set) (list []plan
 	for _, s := range sets {
 		if _, why := c.lookUp(s, h); why != nil {
 			f := plan.Finding{Kind: plan.KindBundle, Host: h.Name, Blocks: true, Message: why.Reason,
-Remedy: why.Remedy}
+				Remedy: why.Remedy}
 			if !slices.Contains(list, f) {
 				list = append(list, f)
 			}

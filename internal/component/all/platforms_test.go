@@ -133,7 +133,7 @@ func TestUnusableBundleBlocksOnlyItsHosts(t *testing.T) {
 	without := func(version string) func([]*bundle.Bundle) []*bundle.Bundle {
 		return func(list []*bundle.Bundle) []*bundle.Bundle {
 			return slices.DeleteFunc(list,
-func(b *bundle.Bundle) bool { return b.Name() == version+" for linux/arm64" })
+				func(b *bundle.Bundle) bool { return b.Name() == version+" for linux/arm64" })
 		}
 	}
 	for name, c := range map[string]struct {

@@ -71,7 +71,7 @@ func TestSteps(t *testing.T) {
 			model := load(t, c.more)
 			hosts := map[string]facts.Host{"cp1": {}, "cp3": {}, "w1": {}}
 			steps, problems := Steps(component.Context{Cluster: model, Hosts: hosts,
-Bundle: bundle.NewSet(testBundle(c.programs...)),
+				Bundle: bundle.NewSet(testBundle(c.programs...)),
 				Shared: map[string]string{credential.BackupKey: "x"}})
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)

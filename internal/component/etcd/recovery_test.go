@@ -78,7 +78,7 @@ func TestMayRecover(t *testing.T) {
 	} {
 		cl := load(t, three, "")
 		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts,
-Bundle: bundle.NewSet(testBundle())},
+			Bundle: bundle.NewSet(testBundle())},
 			Etcd: cl.MainEtcd()}, c.host)
 		if c.want == "" && (err != nil || again != c.again) || c.want != "" &&
 			(err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -129,7 +129,7 @@ func TestRecovery(t *testing.T) {
 	}
 	// A later apply must not change the manifest.
 	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts,
-Bundle: bundle.NewSet(testBundle())},
+		Bundle: bundle.NewSet(testBundle())},
 		Etcd: c.MainEtcd()})
 	for _, s := range all {
 		if s.Host == "cp1" && s.Name == Step && manifestOf(t, s) != usual {

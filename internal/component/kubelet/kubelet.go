@@ -168,7 +168,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		private(checkpoint.Config, config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		private("/etc/systemd/system/"+unit, 
+		private("/etc/systemd/system/"+unit,
 			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}

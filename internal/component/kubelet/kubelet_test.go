@@ -50,7 +50,7 @@ func input(c *cluster.Cluster, digit string, hosts map[string]facts.Host) compon
 	return component.Context{
 		Cluster: c, Hosts: hosts,
 		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{{Kind: bundle.Programs,
-Name: "kubernetes",
+			Name: "kubernetes",
 			Blobs: []bundle.Blob{{
 				Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(digit, 64)}, Size: 1000,
 				MediaType: bundle.ProgramLayer, Title: "kubernetes",

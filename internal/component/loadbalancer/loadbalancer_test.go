@@ -111,7 +111,7 @@ func TestSteps(t *testing.T) {
 			for _, name := range []string{"host-haproxy", "host-keepalived", "host-tools"} {
 				if c.name != "packages" {
 					b := in.BundleOf(v1alpha1.Host{})
-b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
+					b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
 				}
 			}
 			steps, problems := Steps(in)

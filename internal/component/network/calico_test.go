@@ -23,7 +23,7 @@ func withCalico(t *testing.T, network string, had *facts.Calico) component.Conte
 	in := input(t, "network: {"+network+"}\n")
 	for _, name := range calicoImages() {
 		b := in.BundleOf(v1alpha1.Host{})
-b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/" + name + ":v3"})
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/" + name + ":v3"})
 	}
 	f := in.Hosts["cp1"]
 	f.Kubernetes.Calico = had

@@ -25,8 +25,8 @@ func TestChangeFinding(t *testing.T) {
 		{facts.Kubernetes{Runtime: "docker", RuntimeDown: true}, "its images cannot be copied", true},
 	} {
 		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"),
-Bundle: bundle.NewSet(testBundle()),
-			Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.is}}}
+			Bundle: bundle.NewSet(testBundle()),
+			Hosts:  map[string]facts.Host{"cp1": {Kubernetes: c.is}}}
 		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
 			!strings.Contains(got.Message, c.says) {
 			t.Errorf("got %+v; want %q", got, c.says)

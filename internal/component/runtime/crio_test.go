@@ -27,8 +27,8 @@ func crioContext(t *testing.T, more string, worker facts.Host) component.Context
 	b.Parts = append(b.Parts, p, bundle.Part{Kind: bundle.Image, Digest: hash("f").String(),
 		Name: "kubewright.dev/" + bundle.HostImagePrefix + "conmon:2"})
 	return component.Context{Cluster: load(t, more), Hosts: map[string]facts.Host{"w1": worker},
-Bundle: bundle.NewSet(b),
-		All: component.List{Component()}}
+		Bundle: bundle.NewSet(b),
+		All:    component.List{Component()}}
 }
 
 func TestCRIOSteps(t *testing.T) {

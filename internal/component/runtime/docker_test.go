@@ -35,7 +35,7 @@ func TestDockerSteps(t *testing.T) {
 		"docker-returned": {"docker: {external: true}", facts.Host{Docker: returned}},
 	} {
 		in := component.Context{Bundle: bundle.NewSet(b), Hosts: map[string]facts.Host{"w1": c.host},
-All: component.List{Component()},
+			All:     component.List{Component()},
 			Cluster: load(t, strings.Replace(settings, "runtime: {", "runtime: {name: docker, "+c.runtime+", ", 1))}
 		in.Cluster.Registries[0].HostCAs = "/etc/kubernetes/pki/ca.crt"
 		steps, problems := Steps(in)

@@ -17,8 +17,8 @@ func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Compone
 		PreparesHosts: true,
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
 			return Steps(Input{c, func(host string) bool {
-return provides(c.BundleOf(*c.Cluster.Host(host)), c.Hosts[host])
-}})
+				return provides(c.BundleOf(*c.Cluster.Host(host)), c.Hosts[host])
+			}})
 		},
 		Probes:   probes,
 		Ports:    ports,

@@ -77,7 +77,7 @@ func TestSteps(t *testing.T) {
 			in := Input{Context: component.Context{Cluster: model, Hosts: fleet(model, c.hosts)}}
 			if c.name == "host-image" {
 				in.Bundle = bundle.NewSet(&bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image,
-Name: "host-chrony", Digest: "d"}}})
+					Name: "host-chrony", Digest: "d"}}})
 			}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, nil); err != nil {

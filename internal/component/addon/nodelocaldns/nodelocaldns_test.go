@@ -36,9 +36,9 @@ func input(t *testing.T, more string, inUse bool) component.Context {
 	node := facts.Host{Kubernetes: facts.Kubernetes{Joined: true},
 		DNSCache: []facts.DNSCacheAddress{{Address: netip.MustParseAddr("169.254.20.10"), InUse: inUse}}}
 	return component.Context{Cluster: &cluster.Cluster{Cluster: spec},
-		Hosts:  map[string]facts.Host{"cp1": node, "e1": {}},
+		Hosts: map[string]facts.Host{"cp1": node, "e1": {}},
 		Bundle: bundle.NewSet(&bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image,
-Name: "registry.k8s.io/coredns/coredns:v1"}}})}
+			Name: "registry.k8s.io/coredns/coredns:v1"}}})}
 }
 
 func TestChangeOver(t *testing.T) {
