@@ -42,7 +42,7 @@ func TestAgentLinksOnlyHostCode(t *testing.T) {
 			"internal/client/ssh", "internal/component", "internal/config", "internal/engine", "internal/inspect",
 			"internal/machines", "internal/operation", "internal/ui",
 			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto", "golang.org/x/crypto/ssh",
-			"k8s.io/client-go/kubernetes") {
+			"github.com/sigstore", "k8s.io/client-go/kubernetes") {
 			t.Errorf("the agent links %s", name)
 		}
 	}

@@ -2,6 +2,7 @@ package signature
 
 import (
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -12,31 +13,58 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	protobundle "github.com/sigstore/protobuf-specs/gen/pb-go/bundle/v1"
+	protocommon "github.com/sigstore/protobuf-specs/gen/pb-go/common/v1"
+	protorekor "github.com/sigstore/protobuf-specs/gen/pb-go/rekor/v1"
+	"github.com/sigstore/sigstore-go/pkg/bundle"
+	"github.com/sigstore/sigstore-go/pkg/fulcio/certificate"
+	"github.com/sigstore/sigstore-go/pkg/verify"
 )
 
-// Blob verifies the signature and certificate that "cosign sign-blob" wrote for the file with the given digest. This
-// format has no transparency log entry.
-func (r *Root) Blob(digest v1.Hash, signature, certificate []byte, by Signer) error {
+// Blob verifies the signature and certificate that "cosign sign-blob" wrote for the file with the given digest.
+//
+// This format has neither a transparency log entry nor a timestamp, and sigstore-go's verifier needs one. So Blob runs
+// the verifier's other checks itself, as of the time at which the certificate was issued.
+func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Signer) error {
 	sum, err := hex.DecodeString(digest.Hex)
 	if err != nil {
 		return err
 	}
-	return r.verify(signed{sum, decoded(signature), decoded(certificate)}, by, nil)
+	identity, err := by.identity()
+	if err != nil {
+		return err
+	}
+	cert, err := x509.ParseCertificate(decoded(encodedCertificate))
+	if err != nil {
+		return badFormat.because(err)
+	}
+	if _, err := verify.VerifyLeafCertificate(cert.NotBefore, cert, r.trusted); err != nil {
+		return badCertificate.because(err)
+	}
+	summary, err := certificate.SummarizeCertificate(cert)
+	if err != nil {
+		return badFormat.because(err)
+	}
+	if err := identity.Verify(summary); err != nil {
+		return badSigner.because(err)
+	}
+	err = verify.VerifySignatureWithArtifactDigests(bundle.NewMessageSignature(sum, digest.Algorithm,
+		decoded(signature)), bundle.NewCertificate(cert), r.trusted,
+		[]verify.ArtifactDigest{{Algorithm: digest.Algorithm, Digest: sum}})
+	if err != nil {
+		return badContent.because(err)
+	}
+	return nil
 }
 
 // Image verifies a signature layer that "cosign sign" pushed for an image, given the layer's payload and annotations.
 func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations map[string]string, by Signer) error {
-	var log struct {
-		SignedEntryTimestamp []byte
-		Payload              logEntry
-	}
-	if json.Unmarshal([]byte(annotations["dev.sigstore.cosign/bundle"]), &log) != nil {
-		return errors.New("its signature has no transparency log entry")
-	}
 	sum := sha256.Sum256(payload)
-	s := signed{sum[:], decoded([]byte(annotations["dev.cosignproject.cosign/signature"])),
-		decoded([]byte(annotations["dev.sigstore.cosign/certificate"]))}
-	if err := r.verifyLogged(s, by, log.Payload, log.SignedEntryTimestamp); err != nil {
+	b, err := layerAsBundle(sum[:], annotations)
+	if err != nil {
+		return err
+	}
+	if _, err := r.verifyLogged(b, v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}, by); err != nil {
 		return err
 	}
 	var claim struct {
@@ -52,6 +80,48 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 		return fmt.Errorf("the signature is for a different image, %q", of+"@"+at)
 	}
 	return nil
+}
+
+// layerAsBundle converts the annotations of a signature layer, whose payload has the SHA-256 digest sum, to a Sigstore
+// bundle. Its version is 0.1, the only one that needs no inclusion proof.
+func layerAsBundle(sum []byte, annotations map[string]string) (*bundle.Bundle, error) {
+	var log struct {
+		SignedEntryTimestamp []byte
+		Payload              struct {
+			Body                     []byte
+			IntegratedTime, LogIndex int64
+			LogID                    string
+		}
+	}
+	if json.Unmarshal([]byte(annotations["dev.sigstore.cosign/bundle"]), &log) != nil {
+		return nil, errors.New("its signature has no transparency log entry")
+	}
+	logID, err := hex.DecodeString(log.Payload.LogID)
+	if err != nil {
+		return nil, badFormat.because(err)
+	}
+	entry := &protorekor.TransparencyLogEntry{
+		LogId: &protocommon.LogId{KeyId: logID}, LogIndex: log.Payload.LogIndex,
+		IntegratedTime: log.Payload.IntegratedTime, CanonicalizedBody: log.Payload.Body,
+		KindVersion:      &protorekor.KindVersion{Kind: "hashedrekord", Version: "0.0.1"},
+		InclusionPromise: &protorekor.InclusionPromise{SignedEntryTimestamp: log.SignedEntryTimestamp},
+	}
+	cert := &protocommon.X509Certificate{RawBytes: decoded([]byte(annotations["dev.sigstore.cosign/certificate"]))}
+	b, err := bundle.NewBundle(&protobundle.Bundle{
+		MediaType: "application/vnd.dev.sigstore.bundle+json;version=0.1",
+		VerificationMaterial: &protobundle.VerificationMaterial{
+			Content:     &protobundle.VerificationMaterial_Certificate{Certificate: cert},
+			TlogEntries: []*protorekor.TransparencyLogEntry{entry},
+		},
+		Content: &protobundle.Bundle_MessageSignature{MessageSignature: &protocommon.MessageSignature{
+			MessageDigest: &protocommon.HashOutput{Algorithm: protocommon.HashAlgorithm_SHA2_256, Digest: sum},
+			Signature:     decoded([]byte(annotations["dev.cosignproject.cosign/signature"])),
+		}},
+	})
+	if err != nil {
+		return nil, badFormat.because(err)
+	}
+	return b, nil
 }
 
 // decoded strips base64 and then PEM encoding from b, where present. cosign writes either or both.

@@ -1,62 +1,42 @@
-// Package signature verifies the signatures on upstream releases: Sigstore keyless signatures and OpenPGP signatures.
-// It does no I/O; callers supply the signatures.
+// Package signature verifies the signatures on upstream releases: Sigstore keyless signatures, with sigstore-go, and
+// OpenPGP signatures. It does no I/O; callers supply the signatures.
 //
-// For Sigstore, it checks the certificate chain, identity and issuer, the signature itself, and Rekor's signed entry
-// timestamp if the format has one. It does not check inclusion proofs or signed certificate timestamps.
+// For Sigstore, it checks the certificate chain, identity and issuer, the signature itself, and the transparency log
+// entry if the format has one. It does not check signed certificate timestamps.
 package signature
 
 import (
-	"crypto/ecdsa"
-	"crypto/x509"
 	_ "embed"
-	"encoding/asn1"
-	"encoding/json"
+	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/sigstore/sigstore-go/pkg/bundle"
+	"github.com/sigstore/sigstore-go/pkg/root"
+	"github.com/sigstore/sigstore-go/pkg/verify"
 )
 
-// PublicRoot is the trusted root of Sigstore's public instance, from github.com/sigstore/sigstore-go v1.3.0.
+// PublicRoot is the trusted root of Sigstore's public instance, from github.com/sigstore/sigstore-go v1.3.0. It has no
+// Rekor v2 log.
 //
 //go:embed trusted_root.json
 var PublicRoot string
 
-// Root holds the CAs (Fulcio) and transparency logs (Rekor) listed in a Sigstore trusted_root.json.
-type Root struct {
-	CertificateAuthorities []struct {
-		CertChain chain
-		ValidFor  period
-	}
-	Tlogs []struct {
-		PublicKey struct {
-			RawBytes []byte
-			ValidFor period
-		}
-	}
-}
-
-// chain is a certificate chain, ordered from leaf to root.
-type chain struct{ Certificates []der }
-
-type der struct{ RawBytes []byte }
-
-type period struct{ Start, End time.Time }
-
-func (p period) has(t time.Time) bool {
-	return !t.Before(p.Start) && (p.End.IsZero() || !t.After(p.End))
-}
+// Root holds the CAs, transparency logs and timestamp authorities listed in a Sigstore trusted_root.json.
+type Root struct{ trusted *root.TrustedRoot }
 
 // ParseRoot parses a trusted_root.json.
 func ParseRoot(text string) (*Root, error) {
-	var r Root
-	if err := json.Unmarshal([]byte(text), &r); err != nil {
+	trusted, err := root.NewTrustedRootFromJSON([]byte(text))
+	if err != nil {
 		return nil, err
 	}
-	if len(r.CertificateAuthorities) == 0 || len(r.Tlogs) == 0 {
+	if len(trusted.FulcioCertificateAuthorities()) == 0 || len(trusted.RekorLogs()) == 0 {
 		return nil, errors.New("expected at least one CA and one transparency log")
 	}
-	return &r, nil
+	return &Root{trusted}, nil
 }
 
 // Signer is the identity that a signature is required to come from.
@@ -65,68 +45,67 @@ type Signer struct {
 	Issuer   string `json:"issuer"`   // OIDC issuer
 }
 
-// signed holds a SHA-256 digest, its signature and the signer's certificate.
-type signed struct{ digest, signature, certificate []byte }
+// identity returns a matcher for exactly this signer. It fails if a field is empty.
+func (s Signer) identity() (verify.CertificateIdentity, error) {
+	return verify.NewShortCertificateIdentity(s.Issuer, "", s.Identity, "")
+}
 
-// verify checks a signature as of the time it was logged or, if logged is nil, the time its certificate was issued.
-func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
-	cert, err := x509.ParseCertificate(s.certificate)
+// verifyLogged verifies a Sigstore bundle for the content with the given digest. It requires an entry in a transparency
+// log, and proof that the signature was made while its certificate was valid: Rekor v1's signed entry timestamp or, as
+// with Rekor v2, an RFC 3161 timestamp. Certificates are valid for ten minutes, so a key stolen later is useless.
+func (r *Root) verifyLogged(b *bundle.Bundle, digest v1.Hash, by Signer) (*verify.VerificationResult, error) {
+	sum, err := hex.DecodeString(digest.Hex)
 	if err != nil {
-		return fmt.Errorf("invalid certificate: %w", err)
+		return nil, err
 	}
-	if logged == nil {
-		logged = &cert.NotBefore
+	identity, err := by.identity()
+	if err != nil {
+		return nil, err
 	}
-	if err := r.verifyChain(cert, *logged); err != nil {
-		return fmt.Errorf("its certificate does not verify against the trusted root (specify another with --trusted-root): %w", err)
+	verifier, err := verify.NewVerifier(r.trusted, verify.WithTransparencyLog(1), verify.WithObserverTimestamps(1),
+		verify.WithoutStatementPredicate())
+	if err != nil {
+		return nil, err
 	}
-	names := slices.Clone(cert.EmailAddresses)
-	for _, u := range cert.URIs {
-		names = append(names, u.String())
+	result, err := verifier.Verify(b, verify.NewPolicy(verify.WithArtifactDigest(digest.Algorithm, sum),
+		verify.WithCertificateIdentity(identity)))
+	if err != nil {
+		return nil, failureOf(err).because(err)
 	}
-	if issuer := issuerOf(cert); !slices.Contains(names, by.Identity) || issuer != by.Issuer {
-		return fmt.Errorf("it is signed by %q (issuer %q), expected %s (issuer %s)", names, issuer, by.Identity, by.Issuer)
-	}
-	if key, ok := cert.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, s.digest, s.signature) {
-		return errors.New("the signature does not match the content")
-	}
-	return nil
+	return result, nil
 }
 
-// verifyChain checks that cert was issued by one of the trusted CAs and was valid at the given time.
-func (r *Root) verifyChain(cert *x509.Certificate, at time.Time) error {
-	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: at,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
-	for _, ca := range r.CertificateAuthorities {
-		for i, raw := range ca.CertChain.Certificates {
-			switch c, err := x509.ParseCertificate(raw.RawBytes); {
-			case err != nil:
-				return err
-			case !ca.ValidFor.has(at):
-			case i == len(ca.CertChain.Certificates)-1:
-				o.Roots.AddCert(c)
-			default:
-				o.Intermediates.AddCert(c)
-			}
-		}
-	}
-	_, err := cert.Verify(o)
-	return err
-}
+// failure states which check a signature failed.
+type failure string
 
-// issuerOf returns the OIDC issuer that Fulcio recorded in cert. It is DER-encoded, or plain text in older
-// certificates.
-func issuerOf(cert *x509.Certificate) (issuer string) {
-	for _, e := range cert.Extensions {
-		switch e.Id.String() {
-		case "1.3.6.1.4.1.57264.1.8":
-			if _, err := asn1.Unmarshal(e.Value, &issuer); err != nil {
-				return ""
-			}
-			return issuer
-		case "1.3.6.1.4.1.57264.1.1":
-			issuer = string(e.Value)
-		}
+const (
+	untrusted = " does not verify against the trusted root (if Sigstore has new keys, specify another with " +
+		"--trusted-root)"
+
+	badFormat      failure = "its signature is invalid"
+	badLogEntry    failure = "its transparency log entry" + untrusted
+	badTimestamp   failure = "its timestamp" + untrusted
+	badCertificate failure = "its certificate" + untrusted
+	badSigner      failure = "it is signed by someone else"
+	badContent     failure = "the signature does not match, or is for different content"
+)
+
+// because returns the failure as an error. The cause is quoted, because it may contain text from the server.
+func (f failure) because(cause error) error { return fmt.Errorf("%s: %q", f, cause.Error()) }
+
+// failureOf classifies an error from sigstore-go's verifier, which names the failed step only in its text.
+func failureOf(err error) failure {
+	switch step, _, _ := strings.Cut(err.Error(), ":"); step {
+	case "failed to verify log inclusion":
+		return badLogEntry
+	case "failed to verify timestamps":
+		return badTimestamp
+	case "failed to verify leaf certificate":
+		return badCertificate
+	case "failed to verify certificate identity":
+		return badSigner
+	case "failed to verify signature":
+		return badContent
 	}
-	return issuer
+	return badFormat
 }

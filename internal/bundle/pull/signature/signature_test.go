@@ -2,15 +2,18 @@ package signature
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	sigstore "github.com/sigstore/sigstore-go/pkg/root"
 
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
 )
@@ -37,10 +40,78 @@ func TestRealAttestation(t *testing.T) {
 	for field, want := range map[string]string{`"logIndex":"`: "log entry", `"payloadType":"`: "does not match"} {
 		checkError(t, root.Provenance(digest, bytes.ReplaceAll(b, []byte(field), []byte(field+"1")), by), want)
 	}
-	root.CertificateAuthorities[1].ValidFor.End = time.Unix(1, 0)
+	checkError(t, root.Provenance(digest, b, Signer{by.Identity + "x", by.Issuer}), "signed by someone else")
+	checkError(t, root.Provenance(digest, b, Signer{by.Identity, pulltest.Google}), "signed by someone else")
+	checkError(t, root.Provenance(digest, b, Signer{}), "must be subject alternative name")
+	ca := root.trusted.FulcioCertificateAuthorities()[1].(*sigstore.FulcioCertificateAuthority)
+	ca.ValidityPeriodEnd = time.Unix(1, 0)
 	checkError(t, root.Provenance(digest, b, by), "its certificate")
-	root.Tlogs[0].PublicKey.ValidFor.End = time.Unix(1, 0)
+	for _, log := range root.trusted.RekorLogs() {
+		log.ValidityPeriodEnd = time.Unix(1, 0)
+	}
 	checkError(t, root.Provenance(digest, b, by), "log entry")
+}
+
+// without returns a Sigstore bundle without one field of its verification material.
+func without(t *testing.T, attestation []byte, field string) []byte {
+	t.Helper()
+	var b map[string]any
+	checkError(t, json.Unmarshal(attestation, &b), "")
+	delete(b["verificationMaterial"].(map[string]any), field)
+	changed, err := json.Marshal(b)
+	checkError(t, err, "")
+	return changed
+}
+
+func TestProvenance(t *testing.T) {
+	by := Signer{"https://github.com/a/b/.github/workflows/release.yml@refs/tags/v1", pulltest.GitHub}
+	content := []byte("a")
+	digest, _, _ := v1.SHA256(bytes.NewReader(content))
+	for name, v2 := range map[string]bool{"Rekor v1": false, "Rekor v2": true} {
+		t.Run(name, func(t *testing.T) {
+			s := pulltest.NewSigstore()
+			s.RekorV2 = v2
+			root, err := ParseRoot(string(s.Root()))
+			checkError(t, err, "")
+			check := func(attestation []byte, want string) {
+				t.Helper()
+				checkError(t, root.Provenance(digest, attestation, by), want)
+			}
+			good := s.Provenance(by.Identity, content)
+			check(good, "")
+			check(s.Provenance(by.Identity, []byte("b")), "different content")
+			check(s.Provenance(by.Identity+".1", content), "signed by someone else")
+			check(s.Attestation(by.Identity, "https://spdx.dev/Document", content), "not SLSA build provenance")
+			check(without(t, good, "tlogEntries"), "its transparency log entry")
+			late, otherLog := s, s
+			late.Delay, otherLog.Log = time.Hour, pulltest.NewSigstore().Log
+			check(otherLog.Provenance(by.Identity, content), "its transparency log entry")
+			if v2 {
+				check(late.Provenance(by.Identity, content), "its certificate")
+				check(without(t, good, "timestampVerificationData"), "its timestamp")
+			} else {
+				check(late.Provenance(by.Identity, content), "outside certificate validity")
+			}
+		})
+	}
+}
+
+// Attestations come from servers: none may cause a panic, or an error that could control the terminal.
+func FuzzProvenance(f *testing.F) {
+	s := pulltest.NewSigstore()
+	root, err := ParseRoot(string(s.Root()))
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(s.Provenance(pulltest.Promoter, nil))
+	f.Add([]byte(`{"mediaType":"\u001b[2J"}`))
+	f.Fuzz(func(t *testing.T, attestation []byte) {
+		err := root.Provenance(v1.Hash{Algorithm: "sha256", Hex: "00"}, attestation,
+			Signer{pulltest.Promoter, pulltest.Google})
+		if err == nil || strings.ContainsFunc(err.Error(), unicode.IsControl) {
+			t.Errorf("got %q", err)
+		}
+	})
 }
 
 func TestCosign(t *testing.T) {
@@ -58,18 +129,23 @@ func TestCosign(t *testing.T) {
 
 	late, otherCA, otherLog := s, pulltest.NewSigstore(), s
 	late.Delay, otherCA.Log, otherLog.Log = time.Hour, s.Log, otherCA.Log
-	for want, s := range map[string]pulltest.Sigstore{"": s, "expired": late, "unknown authority": otherCA,
-		"log entry": otherLog} {
+	for want, s := range map[string]pulltest.Sigstore{"": s, "outside certificate validity": late,
+		"its certificate": otherCA, "log entry": otherLog} {
 		payload, a := s.Image(by.Identity, "region/images/pause", digest.String())
 		checkError(t, root.Image("r/pause", digest, payload, a, by), want)
 	}
+	signature, cert = otherCA.Blob(by.Identity, []byte("a"))
+	checkError(t, root.Blob(digest, signature, cert, by), "its certificate")
 	payload, a := s.Image(by.Identity, "r/pause", digest.String())
+	checkError(t, root.Image("r/pause", digest, payload, a, Signer{pulltest.Staging, by.Issuer}), "is signed by")
+	checkError(t, root.Image("r/pause", digest, payload, a, Signer{by.Identity, pulltest.GitHub}), "is signed by")
+	checkError(t, root.Image("r/pause", digest, append(payload, ' '), a, by), "does not match artifact")
 	checkError(t, root.Image("r/pause", other, payload, a, by), "different image")
 	checkError(t, root.Image("r/etcd", digest, payload, a, by), "different image")
 	_, second := s.Image(by.Identity, "r/pause", digest.String())
 	const log = "dev.sigstore.cosign/bundle"
 	a[log] = second[log]
-	checkError(t, root.Image("r/pause", digest, payload, a, by), "different signature")
+	checkError(t, root.Image("r/pause", digest, payload, a, by), "log signature does not match")
 	delete(a, log)
 	checkError(t, root.Image("r/pause", digest, payload, a, by), "no transparency log entry")
 }
