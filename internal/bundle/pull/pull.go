@@ -210,6 +210,10 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				return nil, nil, fmt.Errorf("%s is damaged in the store: %w; build it again, or pull the upstream release with --with %[1]s", c.Name(), err)
 			}
 		}
+		if !known && p.assembly.Untested() {
+			return nil, nil, build.Invalid("%s cannot be pulled, and the untested Kubernetes %s cannot be built: use "+
+				"a version that \"kubewright version\" lists", c.Name(), release.Kubernetes)
+		}
 		if !known {
 			instead := p.store.Request()
 			instead.Kubernetes, instead.Platform, instead.With, instead.Build = release.Kubernetes, p.Platform, p.With, true

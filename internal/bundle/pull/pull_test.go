@@ -247,9 +247,11 @@ func TestNewerPatch(t *testing.T) {
 		etcd.Version != r.Components["etcd"].Version || !slices.Equal(b.Optional, []string{"calico"}) {
 		t.Errorf("got %s (untested: %t) with %s, %s and %q", b.Name(), b.Untested, server.Name, etcd.Name, b.Optional)
 	}
-	o.Kubernetes = minor + ".98"
+	o.With = []string{"cri-o"}
+	runPull(t, store, o, "cannot be built")
+	o.Kubernetes, o.With = minor+".98", nil
 	runPull(t, store, o, "has been released")
-	for _, o.Kubernetes = range []string{minor + ".0", minor + ".99-rc.1", minor + ".099", minor, "v1.99.1"} {
+	for _, o.Kubernetes = range []string{minor + ".0", minor + ".99-rc.1", minor + ".099", "v1.99.1"} {
 		runPull(t, store, o, "is not supported; available versions: "+all[0].Kubernetes)
 	}
 	o.Kubernetes = tested
