@@ -99,7 +99,8 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
-		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true", store: s.Request().Store,
+		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true",
+		store: s.Request().Store,
 	}
 	if err := checkPrintable(b.Optional...); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)

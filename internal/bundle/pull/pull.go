@@ -216,7 +216,8 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 		}
 		if !known {
 			instead := p.store.Request()
-			instead.Kubernetes, instead.Platform, instead.With, instead.Build = release.Kubernetes, p.Platform, p.With, true
+			instead.Kubernetes, instead.Platform = release.Kubernetes, p.Platform
+			instead.With, instead.Build = p.With, true
 			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use %s",
 				c.Name(), instead)
 		}
