@@ -85,6 +85,9 @@ tests:
     run: go test -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
     needs: [cross-tools]
     covers: [internal/bundle/build]
+  - name: debian-packages
+    run: go test -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
+    covers: [internal/bundle/build, internal/bundle/debian, distro]
   - name: reencryption
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     needs: [bundles]

@@ -1,0 +1,85 @@
+package pull
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/debian"
+	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
+)
+
+// A pull without apt or any other program assembles host images from a Debian mirror.
+func TestHostImagesWithoutApt(t *testing.T) {
+	_, o := serve(t, releases(t)[0])
+	t.Setenv("PATH", t.TempDir())
+	write := func(name, content string) string {
+		checkError(t, os.WriteFile(filepath.Join(o.Distro, name), []byte(content), 0o600), "")
+		return filepath.Join(o.Distro, name)
+	}
+	edit(t, o.Distro+"/v1.*.yaml", `(?m)^components:`, "distributions: [small]\ncomponents:")
+	write("small.yaml", "{collector: debian, release: bookworm, hosts: [tool], "+
+		"hostImages: {tools: {packages: [tool], files: [usr/bin/tool, usr/lib/*]}}}")
+	write("small.dependencies.yaml", "host-tools: [plugins]")
+	key := debiantest.NewKey(0)
+	files := debiantest.Repository{Signers: []debiantest.Key{key}, Packages: []debiantest.Package{
+		{Name: "tool", Version: "1", Files: map[string]string{"bin/tool": "old"}},
+		{Name: "tool", Version: "2", Suite: "-security", Files: map[string]string{"bin/tool": "fixed for ${arch}"}},
+		{Name: "plugins", Version: "1", Files: map[string]string{"lib/MARK": "upper", "lib/mark": "lower"}},
+	}}.Files()
+	upstream := slices.Clip(o.Mirrors)
+	o.Mirrors = append(upstream, debian.Origin+"="+debiantest.Serve(t, files))
+	store := newStore(t)
+	runPull(t, store, o, "with --debian-keyring")
+
+	o.DebianKeyring = write("keyring", string(key.Public()))
+	b := runPull(t, store, o, "").Bundle
+	image, found := b.Image("host-tools")
+	if !found || !strings.Contains(image.Verified, "InRelease by a key in --debian-keyring") ||
+		slices.ContainsFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages }) {
+		t.Fatalf("unexpected parts: %+v", b.Parts)
+	}
+	_, arch, _ := strings.Cut(b.Platform, "/")
+	got := layerFiles(t, store, image.Blobs[len(image.Blobs)-1])
+	if got["usr/bin/tool"] != "fixed for "+arch || got["usr/lib/MARK"] != "upper" || got["usr/lib/mark"] != "lower" {
+		t.Errorf("the image has %q", got)
+	}
+
+	// A second pull reuses the packages, and a failed update leaves the bundle unchanged.
+	o.Mirrors = append(upstream, debian.Origin+"="+debiantest.Serve(t, nil))
+	o.UpdatePackages = true
+	runPull(t, store, o, "InRelease: HTTP 404")
+	o.UpdatePackages = false
+	if r := runPull(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
+		t.Error("the second pull produced a different bundle")
+	}
+}
+
+// layerFiles returns the content of a zstd layer's files, by name.
+func layerFiles(t *testing.T, store *bundle.Store, layer bundle.Blob) map[string]string {
+	t.Helper()
+	content, err := os.ReadFile(store.BlobPath(layer.Digest))
+	checkError(t, err, "")
+	content, err = zstd.DecodeTo(nil, content)
+	checkError(t, err, "")
+	files := map[string]string{}
+	for r := tar.NewReader(bytes.NewReader(content)); ; {
+		h, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return files
+		}
+		checkError(t, err, "")
+		b, err := io.ReadAll(r)
+		checkError(t, err, "")
+		files[h.Name] = string(b)
+	}
+}
