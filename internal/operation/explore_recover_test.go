@@ -41,7 +41,7 @@ func (c recoverCommand) run(w *clusterModel) error {
 		return err
 	}
 	op, effects, err := newRecovery(w.snapshot(recovery{}.Needs()), bundle.NewSet(clustertest.Everything()),
-facts.MainEtcd, c.from)
+		facts.MainEtcd, c.from)
 	if err != nil {
 		return err
 	}

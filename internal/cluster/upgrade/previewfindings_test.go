@@ -21,10 +21,10 @@ func TestPreview(t *testing.T) {
 	var bundles []*bundle.Bundle
 	for _, v := range []string{"v1.37.3", "v1.37.1", "v1.36.8"} {
 		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Platform: "linux/amd64",
-Parts: []bundle.Part{{Kind: bundle.Image,
-			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib},
-				{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
-		}}})
+			Parts: []bundle.Part{{Kind: bundle.Image,
+				Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib},
+					{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
+			}}})
 	}
 	disk, nodes := kernel.RoomReport{}.ID(), kubenode.NodesReport{}.ID()
 	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }

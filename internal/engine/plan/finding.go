@@ -22,7 +22,7 @@ const (
 	KindPodRoute      Kind = "pod-route"       // Pods on two nodes have no route to each other
 	KindPodFirewall   Kind = "pod-firewall"    // traffic from Pods to other nodes is dropped
 	KindServices      Kind = "services"        // Services do not work on a node
-	KindBundle Kind = "bundle" // the store has no usable bundle for a host's platform
+	KindBundle        Kind = "bundle"          // the store has no usable bundle for a host's platform
 	KindClusterDNS    Kind = "cluster-dns"     // the cluster DNS does not answer queries from Pods
 )
 
