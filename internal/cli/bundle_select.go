@@ -35,7 +35,8 @@ func findBundle(c *cobra.Command, store *bundle.Store, version, platform string)
 		return nil, err
 	}
 	if len(platforms) > 1 {
-		fmt.Fprintf(c.ErrOrStderr(), "Using the bundle for %s. The store also has %s for %s: select it with --platform.\n",
+		fmt.Fprintf(c.ErrOrStderr(),
+			"Using the bundle for %s. The store also has %s for %s: select it with --platform.\n",
 			platforms[0], version, strings.Join(platforms[1:], ", "))
 	}
 	return store.Find(c.Context(), version, platforms[0])

@@ -53,7 +53,8 @@ func TestArm64Worker(t *testing.T) {
 
 	o.write(t, file, hosts+"- {name: vm, address: "+vm.address+", roles: [worker]}\n"+settings)
 	o.applyPatiently(t)
-	if got := o.kube(t, "get nodes m2 vm -o jsonpath='{.items[*].status.nodeInfo.architecture}'"); got != "amd64 arm64" {
+	got := o.kube(t, "get nodes m2 vm -o jsonpath='{.items[*].status.nodeInfo.architecture}'")
+	if got != "amd64 arm64" {
 		t.Errorf("the architectures of m2 and vm are %s", got)
 	}
 

@@ -50,7 +50,7 @@ arm64)
 	qemu=qemu-system-aarch64 console=ttyAMA0 terminal=hvc0 modules="virtio_pci virtio_blk virtio_console virtio_net"
 	tools="qemu-aarch64-static ssh-keygen" toolPackages="qemu-system-arm qemu-user-static openssh-client"
 	packages="?essential usr-is-merged mawk systemd systemd-sysv udev dbus iproute2 kmod procps mount e2fsprogs
-		openssh-server netbase"
+		openssh-server netbase ca-certificates"
 	;;
 *) die "VM_ARCH=$arch: want amd64 or arm64" ;;
 esac
@@ -98,6 +98,8 @@ unpack_root() {
 		"$root/etc/systemd/system/multi-user.target.wants"
 	touch "$root"/{etc/fstab,var/lib/dpkg/status}
 	ln -s mawk "$root/usr/bin/awk"
+	# Without this file, Kubewright would install the package, which needs a complete dpkg database.
+	cat "$root"/usr/share/ca-certificates/mozilla/* >"$root/etc/ssl/certs/ca-certificates.crt"
 	cp "$root/usr/share/libc-bin/nsswitch.conf" "$root/etc/"
 	cp "$root/usr/share/base-passwd/passwd.master" "$root/etc/passwd"
 	cp "$root/usr/share/base-passwd/group.master" "$root/etc/group"
