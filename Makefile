@@ -61,6 +61,23 @@ agents:
 build-quick: ## build bin/kubewright-quick, which has shorter waits and is for tests only
 	$(MAKE) build TAGS=-tags=quick AGENT_DIR=bin/agents/quick PROGRAM=kubewright-quick
 
+# The workstations that a release is for. Each program embeds the agents of all RELEASE_AGENTS.
+TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+RELEASE_AGENTS = amd64 arm64
+# These settings replace the user's, which would change the programs. Go takes the version from Git.
+RELEASE_ENV = GOFLAGS=-buildvcs=true GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off GOWORK=off
+
+.PHONY: release
+release: ## write archives, packages, an SBOM and checksums to dist, for all workstations or for TARGETS=linux/amd64
+	rm -rf dist
+	for target in $(TARGETS); do \
+		$(RELEASE_ENV) GOOS=$${target%/*} GOARCH=$${target#*/} $(MAKE) build \
+			AGENTS="$(RELEASE_AGENTS)" AGENT_DIR=bin/release/agents BIN=bin/release/$$target || exit; \
+	done
+	$(RELEASE_ENV) $(GOENV) $(GO) build -C tools/nfpm -o ../../bin/release/nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm
+	$(RELEASE_ENV) $(GOENV) $(GO) run ./tools/release -nfpm bin/release/nfpm -out dist \
+		$(RELEASE_AGENTS:%=-agent bin/release/agents/linux-%) $(TARGETS:%=bin/release/%/kubewright)
+
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
 	install -D -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
@@ -77,11 +94,14 @@ demo: demo-packages build ## bring up a highly available cluster on five local m
 	@hack/demo.sh
 
 .PHONY: test
-test: test-packages build lint bundles ## run the tests that every change must pass (root)
-	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long ./test/repository ./tools/...
+test: test-packages build lint bundles test-unit ## run the tests that every change must pass (root)
 	$(GOENV) $(GO) test ./internal/cluster/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 	@for m in $(OWN_MODULES); do $(GO) test -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) test -count=1 -timeout $(E2E_TIMEOUT) $(E2E_FLAGS) ./test/e2e -run '^(TestApply|TestCluster)$$'
+
+.PHONY: test-unit
+test-unit: ## run the tests that need no machines
+	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long ./test/repository ./tools/...
 
 bin/long-tests: $(wildcard test/long/*.go)
 	$(GOENV) $(GO) build -o $@ ./test/long
@@ -118,6 +138,7 @@ lint: ## formatting, vet, linters, and compiling for macOS and arm64
 	@for m in $(OWN_MODULES); do $(GO) vet -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod staticcheck -tags=ownkernel,programs ./...
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod errcheck -tags=ownkernel,programs -exclude tools/lint/errcheck.txt ./...
+	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 
 .PHONY: machine-packages
 machine-packages:

@@ -28,9 +28,13 @@ type Header struct {
 	Size     int64  // bytes
 }
 
+// Line returns the first line of the packed agent.
+func (h Header) Line() string { return fmt.Sprintf("%s %s %d\n", h.Platform, h.Digest, h.Size) }
+
 // Describe returns the header of an executable.
 func Describe(platform string, executable []byte) Header {
-	return Header{Platform: platform, Digest: fmt.Sprintf("%x", sha256.Sum256(executable)), Size: int64(len(executable))}
+	digest := fmt.Sprintf("%x", sha256.Sum256(executable))
+	return Header{Platform: platform, Digest: digest, Size: int64(len(executable))}
 }
 
 // Pack returns the packed form of an executable. The result depends only on the arguments.
@@ -39,8 +43,7 @@ func Pack(platform string, executable []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := Describe(platform, executable)
-	return encoder.EncodeAll(executable, fmt.Appendf(nil, "%s %s %d\n", h.Platform, h.Digest, h.Size)), encoder.Close()
+	return encoder.EncodeAll(executable, []byte(Describe(platform, executable).Line())), encoder.Close()
 }
 
 // ReadHeader returns the header of a packed agent. It may read beyond the header.
