@@ -26,6 +26,9 @@ setups:
     hack/install-packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static && make bundles &&
     bin/kubewright bundle build --platform linux/arm64
     --store "${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles-arm64"
+  qemu-aarch64: hack/install-packages.sh qemu-user-static
+  rpm: hack/install-packages.sh rpm
+  release: make release TARGETS="linux/amd64 linux/arm64"
 
 # Names for sets of paths, for use in covers.
 areas:
@@ -35,6 +38,7 @@ areas:
   engine: [internal/engine, internal/operation, internal/inspect, internal/component/all, internal/component/shared,
     internal/cluster, internal/client/agent, internal/host/gather, internal/host/server]
   bundle: [internal/bundle, distro]
+  release: [Makefile, go.mod, cmd, tools/release, tools/embedagents, tools/nfpm, internal/client/agent]
   hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
     internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/client/agent,
     internal/host/gather, internal/host/owned, internal/host/server]
@@ -169,6 +173,20 @@ tests:
   - name: TestPulledUpgrade
     needs: [older]
     covers: [bundle, backup, internal/cluster/upgrade, test/e2e/pull_test.go]
+
+  # Releases and installation
+  - name: TestMakeRelease
+    needs: [rpm]
+    covers: [release, test/e2e/dist_test.go]
+  - name: TestArm64Workstation
+    needs: [bundles, release, qemu-aarch64]
+    covers: [release, engine, test/e2e/install_test.go]
+  - name: TestDebianPackage
+    needs: [bundles, release]
+    covers: [release, bundle, test/e2e/install_test.go]
+  - name: TestGoInstall
+    needs: [bundles]
+    covers: [agent, go.mod, test/e2e/install_test.go]
 
   # Hosts
   - name: TestDistributions
