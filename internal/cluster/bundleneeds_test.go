@@ -22,7 +22,8 @@ func TestOptionalComponents(t *testing.T) {
 			"calico cri-o docker registry"},
 		"own Calico manifest": {network: v1alpha1.Network{Plugin: v1alpha1.Calico,
 			Calico: v1alpha1.CalicoOptions{Manifest: "calico.yaml"}}},
-		"host without a kubelet": {hosts: []v1alpha1.Host{host(v1alpha1.RegistryRole, v1alpha1.Docker)}, want: "registry"},
+		"host without a kubelet": {hosts: []v1alpha1.Host{host(v1alpha1.RegistryRole, v1alpha1.Docker)},
+			want: "registry"},
 	} {
 		cluster := &Cluster{Cluster: &v1alpha1.Cluster{Network: c.network, Hosts: c.hosts}}
 		if got := strings.Join(cluster.OptionalComponents(), " "); got != c.want {

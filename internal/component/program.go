@@ -19,8 +19,8 @@ func Members(b *bundle.Bundle, name string) []resource.Resource {
 	return list
 }
 
-// APIServerMember returns the name of the kube-apiserver binary in a pulled bundle. In a built bundle, the API server is
-// a command of the program "kubernetes".
+// APIServerMember returns the name of the kube-apiserver binary in a pulled bundle. In a built bundle, the API server
+// is a command of the program "kubernetes".
 func APIServerMember() string { return bundle.MemberName("kubernetes", "kube-apiserver") }
 
 // Program looks up a program in a bundle. If it is not found, only the Name of the result is set.

@@ -175,8 +175,9 @@ func TestPulledBundle(t *testing.T) {
 		s.kube(t, "taint node m1 node-role.kubernetes.io/control-plane-")
 		// The first Pod resolves names. It would fall back to the cluster DNS, so check that the cache answered.
 		node := s.connected(t, "m1", "m2")[2]
-		s.on(t, node, fmt.Sprintf(`bash -ec 'exec 3<>/dev/tcp/127.0.0.1/%d; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; `+
-			`grep "^coredns_dns_responses_total.*NOERROR" <&3'`, v1alpha1.DNSCacheMetricsPort))
+		s.on(t, node, fmt.Sprintf(`bash -ec 'exec 3<>/dev/tcp/127.0.0.1/%d; `+
+			`printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; grep "^coredns_dns_responses_total.*NOERROR" <&3'`,
+			v1alpha1.DNSCacheMetricsPort))
 		s.kube(t, "delete -f /root/workload.yaml --wait=false")
 
 		s.must(t, "backup", "now")
