@@ -42,7 +42,8 @@ func sourcesList(targets, release string) string {
 		uri, codename, _ := strings.Cut(strings.TrimSpace(target), " ")
 		own, _, _ := strings.Cut(codename, "-")
 		// Backports are removed before their release is, and unstable has no source of security updates.
-		if suffix := codename[len(own):]; own != "sid" && slices.Contains([]string{"", "-updates", "-security"}, suffix) {
+		suffix := codename[len(own):]
+		if own != "sid" && slices.Contains([]string{"", "-updates", "-security"}, suffix) {
 			lines = append(lines, "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "+uri+" "+release+
 				suffix+" main\n")
 		}

@@ -149,7 +149,8 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 		}
 		return []plan.Finding{{Blocks: true, Remedy: remedy,
 			Message: fmt.Sprintf("no source supplies the packages %s: the host runs %s, but the bundle has packages for %s",
-				strings.Join(listed, ", "), cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)))}}
+				strings.Join(listed, ", "), cmp.Or(f.OS.Name, "an unknown operating system"),
+				repositories(in.BundleOf(h)))}}
 	}
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"
