@@ -81,7 +81,7 @@ func TestHostsGetOnlyTheirOwnPlatform(t *testing.T) {
 - {name: r1, address: 10.0.0.51, roles: [registry]}
 timeSync: {mode: chrony}
 hostPreparation: {packages: [curl]}
-registry: {users: [{username: admin, passwordEnv: PASSWORD}]}
+registry: {address: 10.0.0.51, users: [{username: admin, passwordEnv: PASSWORD}]}
 monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 `}
 	for name, recorded := range clusters {
