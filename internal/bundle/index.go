@@ -71,6 +71,9 @@ func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle,
 		return nil, err
 	}
 	defer release()
+	if _, err := s.find(index, kubernetes, DefaultPlatform); platform == "" && err == nil {
+		platform = DefaultPlatform
+	}
 	d, err := s.find(index, kubernetes, platform)
 	if err != nil {
 		return nil, err
@@ -123,10 +126,7 @@ func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.D
 	for _, d := range bundlesOf(index) {
 		v, p := d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]
 		notFound.Held = append(notFound.Held, v+" for "+p)
-		if v == kubernetes && p == cmp.Or(platform, DefaultPlatform) {
-			return d, nil
-		}
-		if v == kubernetes && platform == "" {
+		if v == kubernetes && (platform == "" || p == platform) {
 			found = append(found, d)
 		}
 	}

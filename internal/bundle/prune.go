@@ -87,7 +87,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	return u, nil
 }
 
-// BundleID identifies a bundle. An empty Platform selects a bundle as in Store.Find.
+// BundleID identifies a bundle to remove. Platform may be empty only if the store has one bundle for the version.
 type BundleID struct{ Kubernetes, Platform string }
 
 func (u *Unneeded) drops(d v1.Descriptor) bool {

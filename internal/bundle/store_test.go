@@ -220,6 +220,19 @@ func TestOpenRefusesWhatIsNoStore(t *testing.T) {
 	}
 }
 
+func TestPruneDoesNotGuessThePlatform(t *testing.T) {
+	s := newStore(t)
+	addBundle(t, s, "v1.37.1", "linux/amd64")
+	addBundle(t, s, "v1.37.1", "linux/arm64")
+	if u, err := s.Unneeded(BundleID{"v1.37.1", ""}); err == nil || !strings.Contains(err.Error(), "--platform") {
+		t.Errorf("without a platform: %+v, %v", u, err)
+	}
+	u, err := s.Unneeded(BundleID{"v1.37.1", "linux/arm64"})
+	if err != nil || !slices.Equal(u.Bundles, []string{"v1.37.1 for linux/arm64"}) {
+		t.Errorf("with a platform: %+v, %v", u, err)
+	}
+}
+
 func TestOpenAcceptsADirectoryThatFinderShowed(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o644); err != nil {
