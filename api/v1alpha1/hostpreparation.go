@@ -37,7 +37,8 @@ type HostPreparation struct {
 	SELinux Handling `json:"selinux,omitempty"`
 	// Packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the
 	// bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a
-	// host, the packages are not installed there and you get only a warning.
+	// host, install the packages there yourself: a missing package blocks a new host, and an existing host gets
+	// a warning.
 	Packages []string `json:"packages,omitempty"`
 	// PackageManagers sets additional packages and the package source, separately for apt, dnf and zypper.
 	PackageManagers PackageManagers `json:"packageManagers,omitempty"`

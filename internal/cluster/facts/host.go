@@ -79,6 +79,9 @@ type Host struct {
 	Packages string `json:"packages,omitempty"`
 	// Brought lists, sorted, the packages that Kubewright installed and that are still present.
 	Brought []string `json:"brought,omitempty"`
+	// Installed lists, sorted, all installed packages of a host that is not in a cluster yet. It is empty on other
+	// hosts, and if the packages could not be listed.
+	Installed []string `json:"installed,omitempty"`
 	// Lacks lists common binaries and files that are missing on the host, such as Mount or CACertificates.
 	Lacks []string `json:"lacks,omitempty"`
 	// Clocks lists the active time synchronisation units, such as "chrony.service" or "systemd-timesyncd.service".

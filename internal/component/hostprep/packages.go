@@ -134,23 +134,20 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 	return []resource.Resource{p}
 }
 
-// unavailable returns findings for the packages that a host needs but that Kubewright cannot install. A package
-// in the cluster file that has no source blocks a new host.
+// unavailable returns findings for the packages that a host needs but that Kubewright cannot install. A package in the
+// cluster file blocks a new host if it has no source and is not installed.
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
-	// The facts do not list installed packages. On an existing host, the user may have installed them by hand.
 	users := requested(in, f)
-	listed := slices.DeleteFunc(slices.Clone(noSource), func(name string) bool { return !slices.Contains(users, name) })
-	if len(listed) > 0 && f.Identity.Cluster == "" {
-		remedy := "Remove them from hostPreparation, and install them yourself"
-		if f.Packages != "" {
-			remedy += ", or " + setSource
-		}
-		return []plan.Finding{{Blocks: true, Remedy: remedy,
-			Message: fmt.Sprintf("no source supplies the packages %s: the host runs %s, but the bundle has packages for %s",
-				strings.Join(listed, ", "), cmp.Or(f.OS.Name, "an unknown operating system"),
-				repositories(in.BundleOf(h)))}}
+	absent := slices.DeleteFunc(slices.Clone(noSource),
+		func(name string) bool { return !slices.Contains(users, name) || slices.Contains(f.Installed, name) })
+	if len(absent) > 0 && len(f.Installed) > 0 { // only new hosts report their packages
+		return []plan.Finding{{Blocks: true,
+			Message: fmt.Sprintf("hostPreparation lists packages that are not installed and that no source "+
+				"supplies: %s. The host runs %s, but the bundle has packages for %s", strings.Join(absent, ", "),
+				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h))),
+			Remedy: "Install them with the host's package manager, or " + setSource}}
 	}
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"

@@ -16,10 +16,13 @@ import (
 func TestPackagesAndTheirSources(t *testing.T) {
 	const mixed = "packages: [xfsprogs], packageManagers: {apt: {packages: [nfs-common]}, dnf: {packages: [nfs-utils]}}"
 	debian, rhel := server("10.0.0.11"), rocky("10.0.0.11")
+	debian.Installed, rhel.Installed = []string{"bash"}, []string{"bash"}
 	trixie := debian
 	trixie.OS.Version = "13"
 	existing := trixie
-	existing.Identity.Cluster = "x"
+	existing.Identity.Cluster, existing.Installed = "x", nil
+	prepared := trixie
+	prepared.Installed = []string{"bash", "nfs-common"}
 	upgraded := trixie
 	upgraded.Brought = []string{"xfsprogs"}
 	for _, c := range []struct {
@@ -30,6 +33,8 @@ func TestPackagesAndTheirSources(t *testing.T) {
 	}{
 		{"Debian package names on Rocky", rhel, "packages: [nfs-common]", "", "no source supplies", true},
 		{"no source on Debian 13", trixie, "packages: [nfs-common]", "", "packageManagers.apt.source", true},
+		{"no source, but installed", prepared, "packages: [nfs-common]", "", "", false},
+		{"one of two is installed", prepared, "packages: [htop, nfs-common]", "", "supplies: htop. The", true},
 		{"no source on an existing host", existing, "packages: [nfs-common]", "", "nfs-common", false},
 		{"installed packages are kept", upgraded, "packages: [xfsprogs]", "apt [xfsprogs] bundle", "", false},
 		{"mixed, Rocky", rhel, mixed, "dnf [nfs-utils xfsprogs] host", "installed: chrony, conntrack", false},
@@ -60,7 +65,8 @@ func TestPackagesAndTheirSources(t *testing.T) {
 }
 
 func TestBundleWithoutRepository(t *testing.T) {
-	b := testBundle()
+	b, host := testBundle(), server("10.0.0.11")
+	host.Installed = []string{"bash"}
 	b.Parts = slices.DeleteFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages })
 	for file, want := range map[string]bool{
 		"":                     false,
@@ -69,7 +75,7 @@ func TestBundleWithoutRepository(t *testing.T) {
 	} {
 		_, findings := Steps(component.Context{Cluster: load(t, "hostPreparation: {"+file+"}\n"),
 			Bundle: bundle.NewSet(b),
-			Hosts:  map[string]facts.Host{"cp1": server("10.0.0.11")}, All: others()})
+			Hosts:  map[string]facts.Host{"cp1": host}, All: others()})
 		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks }) != want {
 			t.Errorf("with %q: %+v", file, findings)
 		}

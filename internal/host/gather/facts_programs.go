@@ -13,7 +13,7 @@ import (
 var caFiles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
 	"/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem"}
 
-// programs fills in the host's package manager, and which required binaries are missing.
+// programs fills in the host's package manager and packages, and which required binaries are missing.
 func (g *gatherer) programs(f *facts.Host) {
 	switch {
 	case g.exists("/usr/bin/apt-get"):
@@ -32,6 +32,10 @@ func (g *gatherer) programs(f *facts.Host) {
 	var err error
 	f.Brought, err = ospackage.Brought(g.ctx, g.env)
 	g.recordError(err)
+	if f.Identity.Cluster == "" && f.Packages != "" {
+		// Ignore the error: a host on which Kubewright installs no packages works without its package database.
+		f.Installed, _ = ospackage.Installed(g.ctx, g.env, f.Packages)
+	}
 }
 
 func (g *gatherer) hasProgram(name string) bool {

@@ -2,6 +2,8 @@ package ospackage
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -43,4 +45,13 @@ func (s packageState) present() bool { return s.status != "" && s.status != "con
 // remains reports whether anything is left of the package that was not there before Kubewright installed it.
 func (s packageState) remains(hadConfig bool) bool {
 	return s.present() || s.status != "" && !hadConfig
+}
+
+// Installed returns the sorted names of all installed packages. The manager is "apt", "dnf" or "zypper".
+func Installed(ctx context.Context, env *resource.Env, manager string) ([]string, error) {
+	states, err := newDatabase(manager, env).list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return filter(slices.Sorted(maps.Keys(states)), func(name string) bool { return states[name].installed() }), nil
 }

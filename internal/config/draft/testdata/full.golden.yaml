@@ -312,7 +312,7 @@ hosts:
 #      source: ""
 #      # suite is the part after the URL in apt's sources.list, such as "bookworm main". Omit it for a flat repository.
 #      suite: ""
-#  # packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a host, the packages are not installed there and you get only a warning.
+#  # packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a host, install the packages there yourself: a missing package blocks a new host, and an existing host gets a warning.
 #  packages: []
 #  # selinux sets the action for hosts where SELinux is enforcing: permissive (default), or leave to keep it enforcing. Enforcing mode is untested.
 #  selinux: "permissive"
