@@ -331,7 +331,7 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	}
 	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
 	request := wanted.Request()
-	request.Kubernetes, request.With, request.Build = "v"+like, w.Cluster.OptionalComponents(), false
+	request.Kubernetes, request.With = "v"+like, w.Cluster.OptionalComponents()
 	return nil, []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,

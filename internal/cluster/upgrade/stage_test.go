@@ -140,3 +140,16 @@ func TestChangesMinor(t *testing.T) {
 		}
 	}
 }
+
+// A pulled bundle of the running version would replace every binary of a cluster that was built from source.
+func TestMissingBundleIsCreatedLikeTheWantedOne(t *testing.T) {
+	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
+	for verified, command := range map[string]string{"": "build", "digests": "pull"} {
+		wanted := clustertest.Everything()
+		wanted.Parts[0].Verified = verified
+		_, says := stateOf(w).Stage(wanted)
+		if len(says) != 1 || !strings.Contains(says[0].Remedy, "bundle "+command+" --kubernetes v1.36.8") {
+			t.Errorf("got %v, want a %s", says, command)
+		}
+	}
+}

@@ -72,9 +72,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		problems = append(problems,
 			plan.Finding{Message: fmt.Sprintf(
 				"backups are not tested: the bundle for Kubernetes %s does not contain the %s binary",
-				in.Bundle.Kubernetes,
-				lacks),
-				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
+				taking.Kubernetes, lacks),
+				Remedy: component.Recreate(taking)})
 	}
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {

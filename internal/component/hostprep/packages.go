@@ -164,9 +164,8 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 	if none := lacking(in.BundleOf(h), f.OS, coming); p.Source == nil && len(none) > 0 {
 		return []plan.Finding{{Blocks: true,
 			Message: "hostPreparation.packages lists packages that are not in the bundle: " + strings.Join(none, ", "),
-			Remedy: "\"kubewright bundle show --packages\" lists the available packages. Rebuild the bundle after " +
-				"adding the missing ones to distro/" +
-				distribution(f.OS) + ".yaml, or " + setSource}}
+			Remedy: "\"kubewright bundle show --packages\" lists the available packages. For others, " + setSource +
+				", or add them to distro/" + distribution(f.OS) + ".yaml and create the bundle again"}}
 	}
 	return nil
 }

@@ -56,7 +56,8 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirem
 	c, node, older := in.Cluster, in.Cluster.IsNode(h), !hostimage.Available(in.BundleOf(h))
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
-	const rebuild = "this bundle cannot be used for the host until it is rebuilt"
+	rebuild := "the bundle cannot be used for the host until it is created again with " +
+		in.BundleOf(h).Request().String()
 	return slices.DeleteFunc([]hostRequirement{
 		{facts.Mount, "mount", "Pods cannot mount volumes or service account tokens", node, true},
 		{facts.Modprobe, "kmod", "kernel modules cannot be loaded", f.LoadModules, true},

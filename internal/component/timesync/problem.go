@@ -38,7 +38,8 @@ func Problems(in Input) []plan.Finding {
 		if follows && !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
-				Remedy:  "Rebuild the bundle, which then includes chrony for all hosts, or set timeSync.mode: leave"})
+				Remedy: "Create the bundle again with " + in.BundleOf(h).Request().String() +
+					", which adds chrony for all hosts, or set timeSync.mode: leave"})
 			continue
 		}
 		switch {
