@@ -11,6 +11,9 @@ import (
 
 // checkBundles returns a blocking finding for each bundle that a reachable host needs and lacks. It includes the later
 // versions of an upgrade, so that all missing bundles are reported before the upgrade starts.
+//
+// A control plane or etcd host without a bundle blocks the whole cluster. Steps on other hosts would otherwise add an
+// etcd member that cannot start, or begin the removal of a host that cannot be finished.
 func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []plan.Finding) {
 	sets := []*bundle.Set{c.Bundle}
 	for _, b := range w.upgrade().Path(wanted) {
@@ -20,6 +23,14 @@ func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []
 		list = append(list, c.CheckBundles(h, sets...)...)
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // its binaries test the backup before the upgrade
 			list = append(list, c.CheckBundles(h, c.Leaves)...)
+		}
+	}
+	for _, h := range c.Cluster.CoreHosts() {
+		if slices.ContainsFunc(list, func(f plan.Finding) bool { return f.Host == h.Name }) {
+			return append(list, plan.Finding{Blocks: true,
+				Message: "no host can be changed while the control plane or etcd host " + h.Name +
+					" has no usable bundle",
+				Remedy: "Get the bundle with the command that is shown for " + h.Name})
 		}
 	}
 	return list
