@@ -37,7 +37,7 @@ func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []
 }
 
 // withoutUnusableBundles empties the steps of hosts that lack a bundle, which were computed from the bundle of another
-// platform. The steps remain and fail, as those of an unreachable host do, so nothing that depends on them runs.
+// platform. The steps remain and fail, so nothing that depends on them runs.
 func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.Step {
 	lacking := map[string]bool{}
 	for _, f := range findings {
@@ -48,9 +48,6 @@ func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.S
 	for i := range steps {
 		if s := &steps[i]; lacking[s.Host] {
 			s.Resources, s.Ensures, s.Incomplete, s.Unavailable = nil, nil, true, true
-			// Add-ons do not wait for the images of an unreachable node either.
-			s.Provides = slices.DeleteFunc(slices.Clone(s.Provides),
-				func(g plan.Goal) bool { return g == component.NodeImages })
 		}
 	}
 	return steps

@@ -2,7 +2,6 @@ package all_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -187,9 +186,9 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 					t.Errorf("%s: unavailable is %t, with %d resources", s, s.Unavailable, len(s.Resources))
 				case s.Host != c.host && !reflect.DeepEqual(s.Resources, before[i].Resources):
 					t.Errorf("%s has changed", s)
-				case !blocked && c.want != "" && strings.Contains(fmt.Sprint(s.Requires), c.host+" images") &&
-					s.Member() != c.host:
-					t.Errorf("%s waits for the images of %s", s, c.host)
+				case !reflect.DeepEqual(s.Requires, before[i].Requires):
+					// For example, kube-proxy must not be rolled out to nodes that lack its image.
+					t.Errorf("%s waits for %v, want %v", s, s.Requires, before[i].Requires)
 				}
 			}
 		})
