@@ -174,7 +174,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
 			on, next.Kubernetes)}}
 	}
-	waits := w.secondStageBlockers(servers)
+	waits := w.secondStageBlockers(wanted, servers)
 	if began || ahead && waits == nil {
 		now := Stage{Bundle: next}
 		if !began {
@@ -271,7 +271,7 @@ func (w State) newerEtcd(b *bundle.Bundle) string {
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.
-func (w State) secondStageBlockers(servers []Server) []plan.Finding {
+func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
@@ -279,6 +279,11 @@ func (w State) secondStageBlockers(servers []Server) []plan.Finding {
 				" is unknown",
 				Remedy: "Bring the host back, or remove it from the cluster file"}}
 		}
+	}
+	if host := w.hostWithoutBundle(wanted); host != "" {
+		return []plan.Finding{{
+			Message: "the upgrade is waiting: " + host + " has no usable bundle, so it could not be upgraded",
+			Remedy:  "Get the bundle with the command that is shown for " + host + ", then apply"}}
 	}
 	soak, err := time.ParseDuration(w.Cluster.Upgrade.Soak)
 	if err != nil {
@@ -296,6 +301,19 @@ func (w State) secondStageBlockers(servers []Server) []plan.Finding {
 		left.Round(time.Minute), servers[0].Version, servers[0].EffectiveMinor),
 		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion " +
 			"and applying"}}
+}
+
+// hostWithoutBundle returns a reachable host that has no usable bundle for a version on the upgrade path, or "".
+func (w State) hostWithoutBundle(wanted *bundle.Bundle) string {
+	for _, b := range w.Path(wanted) {
+		set := bundle.NewSet(b, w.Bundles...)
+		for _, h := range w.Cluster.Hosts {
+			if _, why := set.For(w.Hosts[h.Name].Platform(), w.Cluster.OptionalComponentsOf(h)...); why != nil {
+				return h.Name
+			}
+		}
+	}
+	return ""
 }
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch

@@ -153,3 +153,22 @@ func TestMissingBundleIsCreatedLikeTheWantedOne(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondStageWaitsForTheBundleOfAWorker(t *testing.T) {
+	w := alltest.Topologies(t)["running, upgrade to another minor 2"].Input(t)
+	f := w.Hosts["w2"]
+	f.Arch = "arm64"
+	w.Hosts["w2"] = f
+	wanted, older := w.Bundles[0], w.Bundles[1]
+	got, says := stateOf(w).Stage(wanted)
+	if got != (upgrade.Stage{Bundle: older, Ahead: wanted}) || len(says) != 1 ||
+		!strings.Contains(says[0].Message, "w2 has no usable bundle") {
+		t.Errorf("without the bundle, got the wrong stage or findings %v", says)
+	}
+	arm64 := clustertest.Everything()
+	arm64.Platform = "linux/arm64"
+	w.Bundles = []*bundle.Bundle{wanted, arm64, older}
+	if got, says := stateOf(w).Stage(wanted); got != (upgrade.Stage{Bundle: wanted, Previous: older}) {
+		t.Errorf("with the bundle, got the wrong stage and findings %v", says)
+	}
+}
