@@ -26,6 +26,8 @@ type foundBundles struct {
 	store *bundle.Store
 	// candidates lists the possible reference bundles, newest first. It is not empty.
 	candidates []*bundle.Bundle
+	// saved is true if a saved plan has determined the only candidate.
+	saved bool
 }
 
 // openBundles finds the bundles of the requested version before any host is contacted, and adds the store to the
@@ -70,7 +72,7 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
 		o.LockFirst = false // choosing among the platforms needs the hosts' facts
 	}
-	return &foundBundles{store, candidates}, nil
+	return &foundBundles{store: store, candidates: candidates, saved: in.saved != nil}, nil
 }
 
 // useBundles chooses the reference bundle and adds it to the session. The hosts may be nil if there is no choice.
@@ -78,7 +80,10 @@ func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found 
 	hosts map[string]facts.Host) error {
 	platforms := corePlatforms(w.cluster, hosts)
 	b := chooseReference(found.candidates, platforms)
-	if b == nil {
+	switch {
+	case b == nil && found.saved:
+		return errStale
+	case b == nil:
 		return missingBundle(ctx, found.store, w.cluster, platforms[0])
 	}
 	w.bundle, w.apply.Components, w.apply.Kubernetes = b, f.deps.components(b), b.Kubernetes
@@ -88,8 +93,8 @@ func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found 
 }
 
 // corePlatforms returns the platforms of the reachable control plane and etcd hosts, in the order in which they are
-// preferred for the reference bundle. Workers have no say, and new hosts only in a new cluster: adding a host must not
-// change the others.
+// preferred for the reference bundle. It ignores workers, and also new hosts unless the cluster is new, because adding
+// a host must not change the others.
 func corePlatforms(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	var members, all []string
 	for _, h := range c.CoreHosts() {

@@ -87,3 +87,14 @@ func TestBundlesOfUnusedPlatformsAreIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestSavedPlanForAnotherPlatformIsStale(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.arch = "amd64"
+	addEmptyBundlesFor(t, "linux/arm64", "v1.37.1")
+	c.run("plan --out amd64.plan")
+	c.arch = "arm64"
+	if out, code := c.run("apply amd64.plan"); code == 0 || !strings.Contains(out, errStale.Error()) {
+		t.Errorf("apply exited with %d:\n%s", code, out)
+	}
+}
