@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// DefaultPlatform is preferred wherever bundles of several platforms would do. It was once the only platform, so adding
-// a bundle of another one to a store does not change what existing commands select.
+// DefaultPlatform is selected if bundles of several platforms match. Earlier releases had only this platform, so adding
+// a bundle of another platform to a store does not change what existing commands select.
 const DefaultPlatform = "linux/amd64"
 
 // Set holds the bundles of one Kubernetes version, one for each platform. One of them, the reference, determines the

@@ -21,7 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// foundBundles holds the bundles among which the hosts' platforms decide.
+// foundBundles holds the bundles from which the reference is chosen once the hosts' platforms are known.
 type foundBundles struct {
 	store *bundle.Store
 	// candidates lists the possible reference bundles, newest first. It is not empty.

@@ -7,8 +7,8 @@ import (
 )
 
 // Members returns the binaries that the named program runs if it is a wrapper script, as some programs are in bundles
-// pulled from upstream releases. These binaries are installed before the program. It omits
-// the API server, which only backups need on a host.
+// pulled from upstream releases. These binaries are installed before the program. It omits the API server, which only
+// backups need on a host.
 func Members(b *bundle.Bundle, name string) []resource.Resource {
 	var list []resource.Resource
 	for _, member := range b.Members(name) {

@@ -16,7 +16,7 @@ import (
 
 // LaunchOptions configures how an agent is started.
 type LaunchOptions struct {
-	Host   string  // host name for messages
+	Host     string    // host name for messages
 	Binaries *Binaries // the agents, of which the one for the host's platform runs
 	// SudoPassword is called at most once per start, if sudo asks for the login user's password. A nil function or an
 	// empty result means that there is no password. The bytes are zeroed after use.

@@ -179,7 +179,8 @@ func (s Sigstore) entryV1(envelope, payload, signature, certificate []byte) obje
 		"payloadHash":  object{"algorithm": "sha256", "value": hexSum(payload)},
 		"signatures":   []object{{"signature": signature, "verifier": inPEM(certificate)}}})
 	return object{"logIndex": "7", "logId": object{"keyId": s.logID()}, "canonicalizedBody": entry["body"],
-		"kindVersion": object{"kind": "dsse", "version": "0.0.1"}, "integratedTime": fmt.Sprint(entry["integratedTime"]),
+		"kindVersion":      object{"kind": "dsse", "version": "0.0.1"},
+		"integratedTime":   fmt.Sprint(entry["integratedTime"]),
 		"inclusionPromise": object{"signedEntryTimestamp": promise},
 		"inclusionProof":   s.proof(logHost+" - 1", entry["body"].([]byte))}
 }
