@@ -184,15 +184,19 @@ func TestPulledBundle(t *testing.T) {
 		mentions(t, s.must(t, "backup", "test"), "Restore test passed")
 		s.on(t, "m2", "test ! -e /usr/local/bin/kubernetes.d/kube-apiserver") // only control plane nodes need it
 
-		runs(built, "/usr/local/bin/kubernetes")
-		if left := s.try(t, "m1", "find /usr/local/bin/*.d /opt/cni/bin/*.d -type f").Stdout; left != "" {
-			t.Errorf("upstream binaries were not removed:\n%s", left)
+		findsNothing := func(after, findArgs string) {
+			t.Helper()
+			for _, m := range s.names(t) {
+				if left := s.try(t, m, "find "+findArgs).Stdout; left != "" {
+					t.Errorf("after %s, %s still has:\n%s", after, m, left)
+				}
+			}
 		}
+		runs(built, "/usr/local/bin/kubernetes")
+		findsNothing("the switch", "/usr/local/bin/*.d /opt/cni/bin/*.d -type f")
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
 		s.must(t, "reset", "--all", "--yes")
-		if left := s.try(t, "m1", "find /usr/local/bin/kube* /opt/cni").Stdout; left != "" {
-			t.Errorf("reset leaves:\n%s", left)
-		}
+		findsNothing("the reset", "/usr/local/bin/kube* /opt/cni")
 	})
 }
 
