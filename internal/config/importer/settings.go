@@ -197,7 +197,7 @@ func (c *conversion) finishSettings() {
 	if port.isSet() && port.value != cmp.Or(f.at("apiServer.port").value, any(int64(6443))) {
 		f.setAll("endpoint.local=true")
 	}
-	const calico = "Calico needs a bundle from \"kubewright bundle build --with calico\"."
+	const calico = "Calico needs a bundle from \"kubewright bundle pull --with calico\"."
 	for _, n := range []struct{ path, value, note string }{
 		{"network.plugin", "calico", calico},
 		{"network.policy", "true", calico},
