@@ -42,9 +42,9 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 
 func TestHostImageStaysInItsDirectory(t *testing.T) {
 	for name, entries := range map[string][]tar.Header{
-		"upwards":           {{Name: "../out"}},
-		"absolute":          {{Name: "/out"}},
-		"through a symlink": {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "l/out"}},
+		"upwards":               {{Name: "../out"}},
+		"upwards from the root": {{Name: "/../out"}},
+		"through a symlink":     {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "l/out"}},
 		"through a replaced parent": {{Name: "l/", Mode: 0o755}, {Name: "l/images/", Mode: 0o755},
 			{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../.."}, {Name: "l/images/out"}},
 		"a device": {{Name: "out", Typeflag: tar.TypeChar}},

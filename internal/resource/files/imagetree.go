@@ -50,7 +50,7 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 	if t.entries++; t.entries > maxImageEntries {
 		return fmt.Errorf("the image has more than %d entries", maxImageEntries)
 	}
-	if e.Typeflag == tar.TypeXGlobalHeader || path.Clean(e.Name) == "." {
+	if e.Typeflag == tar.TypeXGlobalHeader || inImage(e.Name) == "." {
 		return nil
 	}
 	dir, name, err := t.parent(e.Name, at.layer)
@@ -92,10 +92,14 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 	return nil
 }
 
+// inImage returns a clean path relative to the image's root directory. Some image builders write absolute names,
+// which container runtimes also read as relative to that directory.
+func inImage(name string) string { return path.Join(".", name) }
+
 // parent returns the directory and the base name of a path that the given layer uses. It creates missing directories,
 // and follows symlinks with the image as the root directory.
 func (t *imageTree) parent(name string, layer int) (*imageNode, string, error) {
-	name = path.Clean(name)
+	name = inImage(name)
 resolve:
 	for range maxImageSymlinks {
 		if !fs.ValidPath(name) || name == "." {
@@ -109,7 +113,7 @@ resolve:
 			dir = dir.children[part]
 			switch target := dir.header.Linkname; {
 			case dir.header.Typeflag == tar.TypeSymlink && path.IsAbs(target):
-				name = path.Join(".", target, path.Join(parts[i+1:]...))
+				name = path.Join(inImage(target), path.Join(parts[i+1:]...))
 				continue resolve
 			case dir.header.Typeflag == tar.TypeSymlink:
 				name = path.Join(path.Join(parts[:i]...), target, path.Join(parts[i+1:]...))

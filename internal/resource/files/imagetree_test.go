@@ -55,6 +55,7 @@ func gzipLayer(t *testing.T, entries string) []byte {
 func TestHostImageWithUpstreamLayers(t *testing.T) {
 	for name, c := range map[string]struct{ layers, want string }{
 		"gzip":                   {"./ ./etc/ ./etc/passwd=a | coredns=b", "etc/passwd=a coredns=b"},
+		"absolute names":         {"/ /usr/ /usr/a=1 ./b&/usr/a", "usr/a=1 b=1"},
 		"no parent directories":  {"usr/share/doc/x=a", "usr/share/doc/x=a"},
 		"hard links":             {"a=1 b&a | d/c&./a a=2", "a=2 b=1 d/c=1"},
 		"link to a deleted file": {"a=1 b&a | .wh.a", "b=1"},
