@@ -6,7 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net/url"
 	"slices"
+	"strings"
 
 	"pault.ag/go/debian/control"
 	"pault.ag/go/debian/version"
@@ -62,9 +64,14 @@ func parsePackage(fields map[string]string, root string) (p Package, err error) 
 	if !fs.ValidPath(fields["Filename"]) {
 		return p, fmt.Errorf("invalid file name %.200q", fields["Filename"])
 	}
-	p.url = root + fields["Filename"]
+	p.url = root + escapePath(fields["Filename"])
 	p.checksum, err = parseChecksum(fields["SHA256"], fields["Size"])
 	return p, err
+}
+
+// escapePath encodes a file name for a URL. Like apt, it also encodes "+", which mirrors on Amazon S3 read as a space.
+func escapePath(name string) string {
+	return strings.ReplaceAll((&url.URL{Path: name}).EscapedPath(), "+", "%2B")
 }
 
 // missing returns the sorted names of the packages that have not been found.

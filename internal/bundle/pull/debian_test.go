@@ -33,7 +33,8 @@ func TestHostImagesWithoutApt(t *testing.T) {
 	key := debiantest.NewKey(0)
 	files := debiantest.Repository{Signers: []debiantest.Key{key}, Packages: []debiantest.Package{
 		{Name: "tool", Version: "1", Files: map[string]string{"bin/tool": "old"}},
-		{Name: "tool", Version: "2", Suite: "-security", Files: map[string]string{"bin/tool": "fixed for ${arch}"}},
+		{Name: "tool", Version: "2+deb12u1~1", Suite: "-security",
+			Files: map[string]string{"bin/tool": "fixed for ${arch}"}},
 		{Name: "plugins", Version: "1", Files: map[string]string{"lib/MARK": "upper", "lib/mark": "lower"}},
 	}}.Files()
 	upstream := slices.Clip(o.Mirrors)

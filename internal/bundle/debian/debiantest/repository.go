@@ -144,11 +144,12 @@ func (r Repository) sign(text string) []byte {
 	return b.Bytes()
 }
 
-// Serve serves files until the test ends, and returns the server's URL.
+// Serve serves files until the test ends, and returns the server's URL. Like Amazon S3, it reads a "+" in a path as a
+// space.
 func Serve(t testing.TB, files map[string][]byte) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		content, found := files[r.URL.Path]
-		if !found {
+		if !found || strings.Contains(r.URL.EscapedPath(), "+") {
 			http.NotFound(w, r)
 			return
 		}
