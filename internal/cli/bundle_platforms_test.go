@@ -25,7 +25,7 @@ import (
 )
 
 // platformStore returns a store with v1.2.3 for each build, such as "arm64" or "arm64 rebuilt". Each bundle has the
-// images one:1 and deep/two:1, whose author is the build.
+// images one:1 and deep/two:1, whose author is the build. The images of "arm64 mislabeled" claim to be for amd64.
 func platformStore(t *testing.T, builds ...string) string {
 	t.Helper()
 	s, err := bundle.Open(filepath.Join(t.TempDir(), "store"))
@@ -50,11 +50,15 @@ func platformStore(t *testing.T, builds ...string) string {
 	}
 	for _, build := range builds {
 		arch := strings.Fields(build)[0]
+		claimed := arch
+		if build == "arm64 mislabeled" {
+			claimed = "amd64"
+		}
 		index := v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Annotations: map[string]string{
 			bundle.VersionAnnotation: "v1.2.3", bundle.PlatformAnnotation: "linux/" + arch}}
 		for _, image := range []string{"registry.example/one:1", "registry.example/deep/two:1"} {
 			d := put(types.OCIManifestSchema1, v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
-				Config: put(types.OCIConfigJSON, v1.ConfigFile{OS: "linux", Architecture: arch, Author: build}),
+				Config: put(types.OCIConfigJSON, v1.ConfigFile{OS: "linux", Architecture: claimed, Author: build}),
 				Layers: []v1.Descriptor{put(types.OCILayerZStd, image+build)}})
 			d.Platform = &v1.Platform{OS: "linux", Architecture: arch}
 			d.Annotations = map[string]string{bundle.RefNameAnnotation: image}
@@ -196,12 +200,26 @@ func TestPushPlatforms(t *testing.T) {
 	}
 }
 
+func TestPushWithWrongArchitectureInImage(t *testing.T) {
+	for _, order := range [][]string{{"amd64", "arm64 mislabeled"}, {"arm64 mislabeled", "amd64"}} {
+		host := testRegistry(t, nil)
+		for _, build := range order {
+			if _, _, err := runBundle(platformStore(t, build), "push http://"+host+"/k8s"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, builds := pulledBuilds(t, host); builds != "amd64, arm64 mislabeled" {
+			t.Errorf("after pushing %q, the tag has %s", order, builds)
+		}
+	}
+}
+
 func TestPushWhenTheTagIsUnreadable(t *testing.T) {
 	for _, c := range []struct {
 		status              int
 		arch, says, remains string
 	}{
-		{http.StatusBadRequest, "amd64", "cannot read the tag", "amd64, arm64"},
+		{http.StatusBadRequest, "amd64", "cannot read the tag to keep its other platforms: ", "amd64, arm64"},
 		{http.StatusForbidden, "arm64", "permission to pull", "amd64, arm64"},
 		{http.StatusForbidden, "amd64", "Warning: the tags now have only linux/amd64", "amd64 rebuilt"},
 	} {

@@ -119,6 +119,8 @@ type upload struct {
 	tag     name.Tag
 	images  []v1.Image
 	entries []v1.Descriptor // in the order of images
+	// mislabeled is true if an image's configuration states the wrong platform, so that only an index identifies it.
+	mislabeled bool
 }
 
 // uploads groups the images of the bundles by name.
@@ -147,12 +149,18 @@ func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload
 	return list, nil
 }
 
+// add adds the image of a bundle's part. The bundle decides the platform: upstream has published arm64 images of etcd
+// and CoreDNS whose configuration says amd64, and such an image must not replace the amd64 image of a tag.
 func (u *upload) add(store *bundle.Store, b *bundle.Bundle, p bundle.Part) error {
 	image, err := open(store, b, p)
 	if err != nil {
 		return err
 	}
 	entry, err := indexEntry(image)
+	if err == nil && entry.Platform != nil && platformOf(entry) != b.Platform {
+		u.mislabeled = true
+		entry.Platform, err = v1.ParsePlatform(b.Platform)
+	}
 	u.images, u.entries = append(u.images, image), append(u.entries, entry)
 	return err
 }
@@ -175,13 +183,17 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	existing, err := tagEntries(ctx, r.puller, u.tag)
 	// Earlier releases pushed only linux/amd64 and needed no permission to pull, so that push must still work.
 	pushed.Overwritten = Denied(err) && len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
-	if err != nil && !pushed.Overwritten {
+	switch {
+	case pushed.Overwritten:
+	case Denied(err):
 		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms, which needs permission to pull: %w",
 			err)
+	case err != nil:
+		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms: %w", err)
 	}
 	entries := merge(existing, u.entries)
 	var content remote.Taggable = u.images[0]
-	if len(entries) > 1 {
+	if len(entries) > 1 || u.mislabeled {
 		if content, err = newIndex(entries); err != nil {
 			return pushed, err
 		}
