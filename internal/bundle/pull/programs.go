@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"runtime"
@@ -123,10 +124,7 @@ func (p *puller) settings(ctx context.Context, c component) (*bundle.Settings, e
 	defer cancel()
 	s := &bundle.Settings{Partial: true, Flags: map[string]map[string]bundle.Flag{}, Gates: map[string]bundle.Gate{}}
 	for _, name := range c.QueriedBinaries() {
-		switch err := build.QuerySettings(ctx, filepath.Join(c.dir, name), s); {
-		// no glibc, the store is mounted noexec, or this program itself runs in an emulator
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOEXEC):
-		case err != nil:
+		if err := build.QuerySettings(ctx, filepath.Join(c.dir, name), s); err != nil && !cannotStart(err) {
 			return nil, fmt.Errorf("recording the flags of %s: %w", name, err)
 		}
 	}
@@ -134,6 +132,16 @@ func (p *puller) settings(ctx context.Context, c component) (*bundle.Settings, e
 		return nil, nil
 	}
 	return s, nil
+}
+
+// cannotStart reports whether a binary failed because the workstation cannot start it: glibc is missing, the store is
+// mounted noexec, or this program itself runs in an emulator.
+func cannotStart(err error) bool {
+	const loaderFailed = 127 // exit code of a dynamic loader that lacks a library, and of NixOS's placeholder for one
+	if exit, started := errors.AsType[*exec.ExitError](err); started {
+		return exit.ExitCode() == loaderFailed
+	}
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOEXEC)
 }
 
 // dispatcher returns a script that stands in for a multi-call binary and runs the matching member binary. The script

@@ -220,6 +220,19 @@ func TestOtherPlatform(t *testing.T) {
 	runPull(t, store, o, "the agent cannot be used for linux/"+arch)
 }
 
+// The kubelet is dynamically linked, so some workstations cannot start it. Only its flags are then left out.
+func TestLoaderFails(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	store := newStore(t)
+	u.Set(replaced(`/kubelet`, string(pulltest.Executable(runtime.GOARCH, o.Kubernetes, "exit 1")), &u.Sigstore))
+	runPull(t, store, o, "recording the flags of kubelet")
+	u.Set(replaced(`/kubelet`, string(pulltest.Executable(runtime.GOARCH, o.Kubernetes, "exit 127")), &u.Sigstore))
+	s, _ := runPull(t, store, o, "").Bundle.Settings("kubernetes")
+	if s == nil || s.Flags["kubelet"] != nil || s.Flags["kube-apiserver"] == nil {
+		t.Errorf("the settings are %+v", s)
+	}
+}
+
 // A signed image of another version is refused, also if hosts do not get its binary.
 func TestOtherVersionInImage(t *testing.T) {
 	for _, name := range []string{"kube-scheduler", "etcd"} {
