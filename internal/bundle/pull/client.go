@@ -70,12 +70,12 @@ func advise(err error) (advice string, transient bool) {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return "; specify a --mirror that allows anonymous downloads", false
 	case status == http.StatusTooManyRequests:
-		return "; the server's rate limit was reached, possibly by other users of the same IP address. Pull again " +
+		return "; the server's rate limit was reached, possibly by other users of the same IP address. Try again " +
 			"later, which resumes the download, or specify a --mirror", true
 	case answered && status < 500 && status != http.StatusRequestTimeout:
-		return "; specify a --mirror that has the file, or use \"kubewright bundle build\"", false
+		return "; specify a --mirror that has the file", false
 	}
-	return "; check the network and HTTPS_PROXY, or specify a --mirror. The next pull resumes the download", true
+	return "; check the network and HTTPS_PROXY, or specify a --mirror. The next run resumes the download", true
 }
 
 // retry calls try until it succeeds, fails permanently or fails too often in a row. An attempt that makes progress

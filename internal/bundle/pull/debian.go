@@ -3,6 +3,8 @@ package pull
 import (
 	"context"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -58,7 +60,12 @@ type debianClient struct {
 }
 
 func (c debianClient) Document(ctx context.Context, url string) ([]byte, error) {
-	return c.client.document(ctx, url, "*/*")
+	content, err := c.client.document(ctx, url, "*/*")
+	if errors.Is(err, errNotFound) {
+		err = fmt.Errorf("%w\nUnlike in apt's sources, the URL in --mirror %s=URL is the parent of the directories "+
+			"debian and debian-security", err, debian.Origin)
+	}
+	return content, err
 }
 
 func (c debianClient) File(ctx context.Context, url string, digest v1.Hash) (string, error) {

@@ -58,7 +58,12 @@ func TestHostImagesWithoutApt(t *testing.T) {
 	// A second pull reuses the packages, and a failed update leaves the bundle unchanged.
 	o.Mirrors = append(upstream, debian.Origin+"="+debiantest.Serve(t, nil))
 	o.UpdatePackages = true
-	runPull(t, store, o, "InRelease: HTTP 404")
+	_, err := Pull(t.Context(), store, o)
+	checkError(t, err, "InRelease: HTTP 404")
+	checkError(t, err, "parent of the directories debian and debian-security")
+	if strings.Contains(err.Error(), "bundle build") {
+		t.Errorf("the error advises a build, which needs the same file: %v", err)
+	}
 	o.UpdatePackages = false
 	if r := runPull(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
 		t.Error("the second pull produced a different bundle")

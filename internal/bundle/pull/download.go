@@ -20,7 +20,7 @@ import (
 // size.
 const maxFile = 1 << 30
 
-const adviceIfChanged = "; pull again, and if the error persists, check the mirror or proxy"
+const adviceIfChanged = "; try again, and if the error persists, check the mirror or proxy"
 
 // verificationError returns the error for a download that failed verification.
 func verificationError(what string, why error) error {

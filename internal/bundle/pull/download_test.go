@@ -73,7 +73,7 @@ func TestInterruptedAtAnyByte(t *testing.T) {
 		}, withRanges)
 		downloadSample(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)
 		store := newStore(t)
-		downloadSample(t, store, "next pull resumes", cut(sample[:n]), status(503))
+		downloadSample(t, store, "next run resumes", cut(sample[:n]), status(503))
 		if got := downloadSample(t, store, "", withRanges); got != len(sample)-n {
 			t.Errorf("stopped at %d: the next run got %d bytes", n, got)
 		}

@@ -135,10 +135,6 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 	parts, err := p.parts(ctx, temp)
-	if errors.Is(err, errNotFound) && p.assembly.Untested() {
-		return nil, fmt.Errorf("%w\nCheck that Kubernetes %s has been released: https://kubernetes.io/releases/", err,
-			p.Kubernetes)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -215,11 +211,8 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				"a version that \"kubewright version\" lists", c.Name(), release.Kubernetes)
 		}
 		if !known {
-			instead := p.store.Request()
-			instead.Kubernetes, instead.Platform = release.Kubernetes, p.Platform
-			instead.With, instead.Build = p.With, true
 			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use %s",
-				c.Name(), instead)
+				c.Name(), p.buildRequest())
 		}
 		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err
@@ -227,6 +220,26 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 		list = append(list, component{c, s, filepath.Join(temp, c.Name())})
 	}
 	return list, kept, nil
+}
+
+// buildRequest returns the request that builds the bundle instead of pulling it.
+func (p *puller) buildRequest() bundle.Request {
+	r := p.store.Request()
+	r.Kubernetes, r.Platform, r.With, r.Build = p.assembly.Release.Kubernetes, p.Platform, p.With, true
+	return r
+}
+
+// adviceIfMissing returns a line to append to the error of a task if a server does not have a component's file.
+func (p *puller) adviceIfMissing(t task, err error) string {
+	switch {
+	case !errors.Is(err, errNotFound) || t.component == "": // a build needs the same Debian packages
+		return ""
+	case !p.assembly.Untested():
+		return "\nIf upstream has not published it, use " + p.buildRequest().String()
+	case t.component == "kubernetes":
+		return "\nCheck that Kubernetes " + p.Kubernetes + " has been released: https://kubernetes.io/releases/"
+	}
+	return "" // an untested version cannot be built
 }
 
 // tasks returns the tasks that fetch all files and images of a component.
@@ -300,7 +313,7 @@ func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 				return err
 			}
 			if got[i], err = t.do(ctx); err != nil {
-				return fmt.Errorf("%s: %w", cmp.Or(t.component, t.name), err)
+				return fmt.Errorf("%s: %w%s", cmp.Or(t.component, t.name), err, p.adviceIfMissing(t, err))
 			}
 			tell(t.name)
 			return nil

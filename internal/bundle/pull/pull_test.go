@@ -263,7 +263,10 @@ func TestNewerPatch(t *testing.T) {
 	o.With = []string{"cri-o"}
 	runPull(t, store, o, "cannot be built")
 	o.Kubernetes, o.With = minor+".98", nil
-	runPull(t, store, o, "has been released")
+	_, err := Pull(t.Context(), store, o)
+	if checkError(t, err, "has been released"); strings.Contains(err.Error(), "bundle build") {
+		t.Errorf("the error advises a build, which refuses this version: %v", err)
+	}
 	for _, o.Kubernetes = range []string{minor + ".0", minor + ".99-rc.1", minor + ".099", "v1.99.1"} {
 		runPull(t, store, o, "is not supported; available versions: "+all[0].Kubernetes)
 	}
@@ -337,6 +340,7 @@ func TestRefusals(t *testing.T) {
 			return bytes.ReplaceAll(b, []byte(`logIndex\":7`), []byte(`logIndex\":8`))
 		}), "transparency log entry"},
 		"no checksum": {changing(`\.tgz\.sha256`, missing), "404"},
+		"no image":    {changing(`pause/manifests/`, missing), `use "kubewright bundle build --kubernetes ` + o.Kubernetes},
 		"a login page": {changing(`\.tgz\.sha256`, func([]byte) []byte { return []byte("<html>") }),
 			"no SHA-256"},
 		"no signature":       {changing(`kubectl\.sig`, missing), noSignature},
