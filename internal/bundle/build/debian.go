@@ -34,8 +34,7 @@ func (b *builder) downloader(ctx context.Context, d *Distribution, dir string) (
 		osRelease, _ := os.ReadFile("/etc/os-release") // a system without this file is not Debian
 		a, err := openApt(ctx, b.tools, dir, string(osRelease), d.Release)
 		if err != nil {
-			return nil, fmt.Errorf("%w\nTo download without apt, pass --mirror %s=https://%[2]s, or your mirror's URL",
-				err, debian.Origin)
+			return nil, err
 		}
 		if a != nil {
 			return a, nil

@@ -62,6 +62,18 @@ func TestAptIsNotUsedOnOtherDistributions(t *testing.T) {
 	}
 }
 
+// apt may have sources and still fail later, for example if none of the sources is Debian's.
+func TestAptFailureNamesTheAlternative(t *testing.T) {
+	a := apt{dir: t.TempDir()}
+	if err := os.WriteFile(a.config(), []byte(`Dir "`+a.dir+`/";`), 0o600); err != nil { // no sources
+		t.Fatal(err)
+	}
+	_, err := a.fetchAlone(t.Context(), []string{"haproxy"})
+	if err == nil || !strings.Contains(err.Error(), "--mirror deb.debian.org=https://deb.debian.org") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestWholeLayerNeedsItsLibraries(t *testing.T) {
 	files := []string{"/usr/bin/cat", "/usr/lib/*/ld-linux*"}
 	if err := checkLibraries(localFiles(t, files...)); err == nil || !strings.Contains(err.Error(), "libc.so.6") {

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
+
+	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
 // apt runs Debian's package manager with a private state directory in which no packages are installed.
@@ -50,6 +53,10 @@ func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte,
 	var out bytes.Buffer
 	err := a.tools.run(ctx, dir, false, &out, nil, "env",
 		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, args)...)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) {
+		err = fmt.Errorf("%w\nTo download without apt, pass --mirror %s=https://%[2]s, or your mirror's URL", err,
+			debian.Origin)
+	}
 	return out.Bytes(), err
 }
 
