@@ -43,7 +43,7 @@ var layers = []string{
 	"client/ssh client/kube/capacity bundle/pull bundle/push machines",
 	"bundle/build bundle/pull/signature machines/inside",
 	"bundle bundle/own bundle/build/ask bundle/debian",
-	"bundle/own/* bundle/pull/pulltest bundle/debian/debiantest",
+	"bundle/own/* bundle/pgpkeys bundle/pull/pulltest bundle/debian/debiantest",
 	"cluster/source config/importer",
 	"cluster config/*",
 	"cluster/facts engine/event host/measure",

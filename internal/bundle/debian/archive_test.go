@@ -198,8 +198,10 @@ func TestParseKeyring(t *testing.T) {
 	if k, err := ParseKeyring(text.String()); err != nil || len(k.keys) != 2 {
 		t.Errorf("two armored keys: %v, %v", k, err)
 	}
-	_, err = ParseKeyring("")
-	checkError(t, err, "no keys found")
+	for _, other := range []string{"", "<html>"} {
+		_, err = ParseKeyring(other)
+		checkError(t, err, "no keys found")
+	}
 }
 
 // FuzzInRelease checks that no change to a signed file changes the verified text.

@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
 	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/kubewright/kubewright/internal/bundle/pgpkeys"
 )
 
 // ArchiveKeyring contains the archive keys of Debian 11, 12 and 13. It is an unchanged copy of
@@ -31,26 +32,11 @@ type Keyring struct{ keys openpgp.EntityList }
 
 // ParseKeyring parses keys in binary or ASCII-armored form.
 func ParseKeyring(content string) (*Keyring, error) {
-	const begin = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
-	var k Keyring
-	blocks := strings.Split(content, begin)[1:]
-	for _, block := range blocks {
-		keys, err := openpgp.ReadArmoredKeyRing(strings.NewReader(begin + block))
-		if err != nil {
-			return nil, err
-		}
-		k.keys = append(k.keys, keys...)
+	keys, err := pgpkeys.Parse(content)
+	if err != nil {
+		return nil, err
 	}
-	if len(blocks) == 0 {
-		var err error
-		if k.keys, err = openpgp.ReadKeyRing(strings.NewReader(content)); err != nil {
-			return nil, err
-		}
-	}
-	if len(k.keys) == 0 {
-		return nil, errors.New("no keys found")
-	}
-	return &k, nil
+	return &Keyring{keys}, nil
 }
 
 // verify returns the signed text of a clear-signed file. One valid signature is enough: Debian also signs with the

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
 	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/kubewright/kubewright/internal/bundle/pgpkeys"
 )
 
 // RuncKeyring contains the keys of the runc maintainers, from github.com/opencontainers/runc v1.6.1.
@@ -27,21 +28,13 @@ var ErrKeyExpired = errors.New("the signing key had expired")
 // Keyring is a set of public OpenPGP keys.
 type Keyring struct{ keys openpgp.EntityList }
 
-// ParseKeyring parses ASCII-armored keys, ignoring any text between them.
-func ParseKeyring(text string) (*Keyring, error) {
-	const begin = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
-	var k Keyring
-	for _, block := range strings.Split(text, begin)[1:] {
-		keys, err := openpgp.ReadArmoredKeyRing(strings.NewReader(begin + block))
-		if err != nil {
-			return nil, err
-		}
-		k.keys = append(k.keys, keys...)
+// ParseKeyring parses keys in binary or ASCII-armored form.
+func ParseKeyring(content string) (*Keyring, error) {
+	keys, err := pgpkeys.Parse(content)
+	if err != nil {
+		return nil, err
 	}
-	if len(k.keys) == 0 {
-		return nil, errors.New("no keys found")
-	}
-	return &k, nil
+	return &Keyring{keys}, nil
 }
 
 // Verify checks an ASCII-armored, detached signature and returns the fingerprint of the signing key. A signature
