@@ -62,7 +62,8 @@ func (a Archive) Find(ctx context.Context, release, arch string, names []string)
 		}
 	}
 	if missing := newest.missing(); len(missing) > 0 {
-		return nil, fmt.Errorf("no such packages in Debian %s for %s: %s", release, arch, strings.Join(missing, ", "))
+		return nil, fmt.Errorf("no such packages in Debian %s for %s: %s; upgrade Kubewright, or correct the "+
+			"lists in distro/ and pass --distro", release, arch, strings.Join(missing, ", "))
 	}
 	return newest, nil
 }

@@ -91,7 +91,7 @@ func TestNewestVersionIsChosen(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	_, err = fetch(t, files, key.Public(), "amd64", "plain", "absent", "gone")
-	checkError(t, err, "no such packages in Debian bookworm for amd64: absent, gone")
+	checkError(t, err, "no such packages in Debian bookworm for amd64: absent, gone; upgrade Kubewright")
 	_, err = fetch(t, files, key.Public(), "s390x", "plain")
 	checkError(t, err, "no package index with a SHA-256 for s390x")
 }
