@@ -80,10 +80,13 @@ version keep them until you pass --without.`,
 		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
-	p.StringArrayVar(&downloads.Mirrors, "mirror", nil, "mirror for Debian packages, as `deb.debian.org=URL`; bypasses apt")
-	p.StringVar(&downloads.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for the Debian mirror or the proxy")
+	p.StringArrayVar(&downloads.Mirrors, "mirror", nil,
+		"mirror for Debian packages, as `deb.debian.org=URL`; bypasses apt")
+	p.StringVar(&downloads.CAFile, "ca-file", "",
+		"PEM `file` with additional CAs to trust for the Debian mirror or the proxy")
 	p.StringVar(&downloads.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
-	p.DurationVar(&downloads.Stall, "stall-timeout", 30*time.Second, "how long to wait for a Debian mirror that sends no data")
+	p.DurationVar(&downloads.Stall, "stall-timeout", 30*time.Second,
+		"how long to wait for a Debian mirror that sends no data")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
 	addNeedsFlag(c, &o)
 	return c

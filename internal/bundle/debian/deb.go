@@ -40,7 +40,8 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 			return nil, fmt.Errorf("reading the member %s: %w", name, err)
 		}
 		if !strings.HasPrefix(members[i].Name, name) || members[i].Size < 0 {
-			return nil, fmt.Errorf("found the member %q of %d bytes, expected %s", members[i].Name, members[i].Size, name)
+			return nil, fmt.Errorf("found the member %q of %d bytes, expected %s", members[i].Name, members[i].Size,
+				name)
 		}
 	}
 	d := &Deb{data: members[2]}

@@ -340,7 +340,8 @@ func TestRefusals(t *testing.T) {
 			return bytes.ReplaceAll(b, []byte(`logIndex\":7`), []byte(`logIndex\":8`))
 		}), "transparency log entry"},
 		"no checksum": {changing(`\.tgz\.sha256`, missing), "404"},
-		"no image":    {changing(`pause/manifests/`, missing), `use "kubewright bundle build --kubernetes ` + o.Kubernetes},
+		"no image": {changing(`pause/manifests/`, missing),
+			`use "kubewright bundle build --kubernetes ` + o.Kubernetes},
 		"a login page": {changing(`\.tgz\.sha256`, func([]byte) []byte { return []byte("<html>") }),
 			"no SHA-256"},
 		"no signature":       {changing(`kubectl\.sig`, missing), noSignature},

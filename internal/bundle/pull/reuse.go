@@ -56,7 +56,8 @@ func (p *puller) packages(ctx context.Context) (pulled, error) {
 	}
 	parts, err := p.assembly.Collect(ctx, from, p.UpdatePackages)
 	if err != nil {
-		return pulled{}, fmt.Errorf("%w\nTo copy packages and host images from a bundle in the store instead, pull with --packages-from VERSION", err)
+		return pulled{}, fmt.Errorf("%w\nTo copy packages and host images from a bundle in the store instead, "+
+			"pull with --packages-from VERSION", err)
 	}
 	return pulled{parts: parts}, nil
 }
