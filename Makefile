@@ -80,7 +80,8 @@ release: ## write archives, packages, an SBOM and checksums to dist, for all wor
 
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
-	install -D -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
+	install -d $(DESTDIR)$(PREFIX)/bin
+	install -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
 
 .PHONY: bundles
 bundles: bundle-packages build ## build the bundles that tests use, if they changed; WITH=calico,docker adds components to the newest
