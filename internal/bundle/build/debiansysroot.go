@@ -40,7 +40,7 @@ func writeTree(dir string, entries map[string]entry) error {
 	if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }()
 	entries = withParents(entries)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		switch e := entries[name]; {
