@@ -17,8 +17,12 @@ type Request struct {
 }
 
 // Request returns the request that creates the bundle again, with the given optional components added to its own. A
-// built bundle is built again, because a pull would replace every binary and so restart the whole cluster.
+// built bundle is built again, because a pull would replace every binary and so restart the whole cluster. A nil
+// bundle, which commands such as status work with, requests the newest one.
 func (b *Bundle) Request(with ...string) Request {
+	if b == nil {
+		return Request{With: with}
+	}
 	lacking := slices.DeleteFunc(slices.Clone(with),
 		func(name string) bool { return slices.Contains(b.Optional, name) })
 	return Request{Kubernetes: b.Kubernetes, Platform: b.Platform, With: lacking, Store: b.store, Build: !b.Pulled()}
