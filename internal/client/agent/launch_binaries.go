@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/agent/packed"
 )
 
-// releasesURL is where users download a program that embeds the agents for all supported platforms.
+// releasesURL links to the released programs, which embed the agents for all supported platforms.
 const releasesURL = "https://github.com/kubewright/kubewright/releases"
 
 // Binaries holds the agent for each platform that this program can manage. It is safe for concurrent use.
