@@ -26,6 +26,20 @@ const (
 	KindClusterDNS    Kind = "cluster-dns"     // the cluster DNS does not answer queries from Pods
 )
 
+// The kinds of findings about whether Kubernetes can admit, schedule and start Pods.
+const (
+	KindLeaderLease Kind = "leader-lease" // no controller manager or no scheduler renews its leader Lease
+	KindAdmission   Kind = "admission"    // the API rejects new Pods
+	KindScheduling  Kind = "scheduling"   // no node accepts Pods, or the scheduler ignores them
+	KindPodSandbox  Kind = "pod-sandbox"  // a node cannot create Pod sandboxes or containers
+	KindPodImage    Kind = "pod-image"    // a node cannot pull or unpack images
+	KindPodAddress  Kind = "pod-address"  // several Pods have the same IP address
+	KindWebhook     Kind = "webhook"      // the Service of an admission or conversion webhook has no ready endpoint
+	KindAPIService  Kind = "api-service"  // an aggregated API is not available
+	KindTerminating Kind = "terminating"  // a namespace is stuck in Terminating
+	KindNotChecked  Kind = "not-checked"  // a health check could not run
+)
+
 // Severity ranks a finding.
 type Severity string
 
