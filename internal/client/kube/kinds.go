@@ -28,6 +28,7 @@ var kinds = []Kind{
 	{APIVersion: "v1", Kind: "Namespace", Plural: "namespaces"},
 	{APIVersion: "v1", Kind: "Node", Plural: "nodes", Made: true},
 	{APIVersion: "v1", Kind: "Pod", Plural: "pods", Namespaced: true, Made: true},
+	{APIVersion: "v1", Kind: "Event", Plural: "events", Namespaced: true, Made: true},
 	{APIVersion: "v1", Kind: "ServiceAccount", Plural: "serviceaccounts", Namespaced: true},
 	{APIVersion: "v1", Kind: "ConfigMap", Plural: "configmaps", Namespaced: true},
 	{APIVersion: "v1", Kind: "Secret", Plural: "secrets", Namespaced: true},

@@ -42,7 +42,8 @@ type Client struct {
 	rest    *rest.RESTClient
 	dynamic *dynamic.DynamicClient
 	// lost is set after a server failure, so that the Pool switches to another server.
-	lost atomic.Bool
+	lost   atomic.Bool
+	events eventCache
 }
 
 // Open returns a client for the first ready server in servers ("10.0.0.11:6443"). The kubeconfig must embed its

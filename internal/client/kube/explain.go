@@ -1,0 +1,185 @@
+package kube
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+const (
+	// explainTime is the time limit for all requests of one Explain.
+	explainTime = 2 * time.Second
+	// maxQuotes is the number of conditions and events in one explanation, and maxEventQuotes the number of events per
+	// object.
+	maxQuotes, maxEventQuotes = 4, 2
+	// maxQuote is the number of characters that are kept of a message from the cluster.
+	maxQuote = 500
+	// maxOwners is the length of the longest usual chain of controllers: a Pod's ReplicaSet and its Deployment.
+	maxOwners = 2
+	// eventAge is the age up to which an event is quoted. Controllers retry a failure at least every 1,000 s.
+	eventAge = 20 * time.Minute
+)
+
+// Explain appends to why what Kubernetes reports about the objects and the controllers that own them: finalizers that
+// delay a deletion, abnormal conditions and recent Warning events. It skips messages that why already contains, and
+// anything that it cannot read within 2 seconds. The result is one line, without counts or times that would change
+// between polls. The argument why may be empty.
+func (c *Client) Explain(ctx context.Context, why string, now time.Time, objects ...Ref) string {
+	ctx, cancel := context.WithTimeout(ctx, explainTime)
+	defer cancel()
+	subjects := c.withOwners(ctx, objects)
+	events := map[string][]*corev1.Event{}
+	var quotes []quote
+	for _, s := range subjects {
+		namespace := s.ref.Namespace
+		if namespace == "" { // events of cluster-scoped objects are stored there
+			namespace = metav1.NamespaceDefault
+		}
+		if _, listed := events[namespace]; !listed {
+			events[namespace] = c.warnings(ctx, namespace)
+		}
+		quotes = slices.Concat(quotes, s.statusQuotes(), s.eventQuotes(events[namespace], now))
+	}
+	return appendQuotes(why, quotes)
+}
+
+// subject holds the fields of any object that Explain reads.
+type subject struct {
+	ref      Ref
+	Metadata metav1.ObjectMeta `json:"metadata"`
+	Status   struct {
+		Conditions []metav1.Condition `json:"conditions"`
+	} `json:"status"`
+}
+
+// withOwners reads each object, followed by its controllers.
+func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
+	var subjects []*subject
+	for _, r := range objects {
+		for range 1 + maxOwners {
+			if slices.ContainsFunc(subjects, func(s *subject) bool { return s.ref == r }) {
+				break
+			}
+			s, err := get[subject](ctx, c, r, Cached)
+			if err != nil {
+				break
+			}
+			s.ref = r
+			subjects = append(subjects, s)
+			owner := metav1.GetControllerOfNoCopy(&s.Metadata)
+			if owner == nil {
+				break
+			}
+			r = Ref{APIVersion: owner.APIVersion, Kind: owner.Kind, Namespace: r.Namespace, Name: owner.Name}
+			if k, err := KindOf(r.APIVersion, r.Kind); err == nil && !k.Namespaced {
+				r.Namespace = ""
+			}
+		}
+	}
+	return subjects
+}
+
+// quote is a condition or an event of an object.
+type quote struct {
+	of Ref
+	// reason introduces the message: "FailedCreate:".
+	reason, message string
+}
+
+// statusQuotes returns the finalizers of an object that is being deleted, and its abnormal conditions.
+func (s *subject) statusQuotes() []quote {
+	var quotes []quote
+	if names := s.Metadata.Finalizers; s.Metadata.DeletionTimestamp != nil && len(names) > 0 {
+		quotes = append(quotes, quote{s.ref, "its deletion waits for",
+			words.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")})
+	}
+	for _, c := range s.Status.Conditions {
+		if isAbnormal(s.ref.Kind, c) {
+			quotes = append(quotes, quote{s.ref, c.Reason + ":", c.Message})
+		}
+	}
+	return quotes
+}
+
+// isAbnormal reports whether a condition describes a fault. It ignores conditions that only repeat that a Pod or a
+// Deployment is not ready.
+func isAbnormal(kind string, c metav1.Condition) bool {
+	switch c.Type {
+	case "Ready", "Available":
+		return c.Status != metav1.ConditionTrue && kind != "Pod" && kind != "Deployment"
+	case "PodScheduled", "Progressing", "Established", "NamesAccepted", "DisruptionAllowed":
+		return c.Status == metav1.ConditionFalse
+	}
+	// Other conditions of nodes, including those of node-problem-detector, name a fault.
+	return c.Status == metav1.ConditionTrue && (kind == "Node" || kind == "Namespace" || c.Type == "Denied" ||
+		strings.HasSuffix(c.Type, "Failure") || strings.HasSuffix(c.Type, "Failed"))
+}
+
+// eventQuotes returns the latest event for each reason, newest first.
+func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
+	var recent []*corev1.Event
+	for _, e := range events {
+		o := e.InvolvedObject
+		// Kubelets use the node's name as its UID.
+		same := o.Kind == s.ref.Kind && o.Name == s.ref.Name && (o.UID == s.Metadata.UID || string(o.UID) == o.Name)
+		// Healthy kubelets report these two at every start.
+		routine := e.Reason == "InvalidDiskCapacity" || e.Reason == "CgroupV1"
+		if same && !routine && now.Sub(lastSeen(e)) <= eventAge {
+			recent = append(recent, e)
+		}
+	}
+	slices.SortStableFunc(recent, func(a, b *corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })
+	var quotes []quote
+	for _, e := range recent {
+		q := quote{s.ref, e.Reason + ":", strings.TrimPrefix(e.Message, "(combined from similar events): ")}
+		if !slices.ContainsFunc(quotes, func(newer quote) bool { return newer.reason == q.reason }) {
+			quotes = append(quotes, q)
+		}
+	}
+	return quotes[:min(len(quotes), maxEventQuotes)]
+}
+
+// lastSeen returns the time of an event's latest occurrence. The two event APIs store it in different fields.
+func lastSeen(e *corev1.Event) time.Time {
+	times := []time.Time{e.LastTimestamp.Time, e.EventTime.Time}
+	if e.Series != nil {
+		times = append(times, e.Series.LastObservedTime.Time)
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
+}
+
+// appendQuotes appends the quotes whose messages are new.
+func appendQuotes(why string, quotes []quote) string {
+	added := 0
+	for _, q := range quotes {
+		// A ReplicaSet's event repeats its condition with this prefix.
+		message := OneLine(strings.TrimPrefix(q.message, "Error creating: "))
+		if added == maxQuotes || strings.Contains(why, message) || strings.Contains(why, q.message) {
+			continue
+		}
+		if why != "" {
+			why += "; "
+		}
+		why += OneLine(q.of.String()+": "+q.reason) + " " + message
+		added++
+	}
+	return why
+}
+
+// OneLine makes text from the cluster safe to show: one line of at most 500 printable characters. It shortens long text
+// in the middle, because wrapped errors end with their cause.
+func OneLine(text string) string {
+	fields := strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) })
+	line := []rune(strings.Join(fields, " "))
+	if len(line) > maxQuote {
+		return string(line[:maxQuote/2]) + "…" + string(line[len(line)-maxQuote/2+1:])
+	}
+	return string(line)
+}
