@@ -192,6 +192,7 @@ const (
 	EtcdPrefix    = "etcd prefix"    // the API server's prefix for all keys in etcd
 	EtcdOverrides = "etcd overrides" // the resources that the API server stores in another etcd
 	EtcdKeys      = "etcd keys"      // the KeysAnnotation of the main etcd member
+	GoawayChance  = "goaway chance"  // how often the API server asks a client to reconnect
 	// Emulated is the minor version that the API server emulates, such as "1.36", if it differs from its own.
 	Emulated = "emulated version"
 	Endpoint = "endpoint" // the server in admin.conf, such as "https://api.prod.internal:6443"

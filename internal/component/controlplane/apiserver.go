@@ -25,9 +25,13 @@ const encryptionFile = kubernetesDir + "/encryption.yaml"
 // cmd/kubeadm/app/phases/controlplane/manifests.go).
 func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Host, image string) corev1.Pod {
 	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS, Host: cluster.NodeAddress(h)}
+	flags := apiServerFlags(c, h)
+	if postponesGoaway(c, h, hosts) {
+		delete(flags, goawayFlag)
+	}
 	return staticpod.Pod(corev1.Container{
 		Name: apiServer, Image: image,
-		Command:        staticpod.Command(apiServer, apiServerFlags(c, h), apiServerArgs(c, hosts, h.Name)),
+		Command:        staticpod.Command(apiServer, flags, apiServerArgs(c, hosts, h.Name)),
 		Resources:      staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "250m"}),
 		LivenessProbe:  endpoint.Liveness(c.Health("/livez")),
 		ReadinessProbe: endpoint.Readiness(c.Health("/readyz")),
@@ -101,9 +105,9 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		"shutdown-watch-termination-grace-period": "10s",
 		// During shutdown, respond with Retry-After instead of dropping the connection. Clients retry automatically.
 		"shutdown-send-retry-after": "true",
-		// Without this flag clients keep their connections forever, and the last API server of a rolling restart gets
-		// no traffic.
-		"goaway-chance": "0.001",
+	}
+	if rebalances(c) {
+		flags[goawayFlag] = goawayChance
 	}
 	maps.Copy(flags, hardened())
 	if !c.Cluster.APIServer.OwnAdmission() {

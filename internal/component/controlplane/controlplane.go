@@ -56,6 +56,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error()})
 			continue
 		}
+		if postponesGoaway(in.Cluster, h, in.Hosts) {
+			problems = append(problems, goawayNote(h))
+		}
 		// a former worker, whose load balancer still occupies the API port
 		if !f.Kubernetes.API && !in.Cluster.Balancer(h) {
 			s.Resources = append([]resource.Resource{systemd.UnitStopped{Name: facts.BalancerUnit}}, s.Resources...)

@@ -180,7 +180,7 @@ func TestAuditPolicyOfTheUser(t *testing.T) {
 // TestLikeKubeadm (internal/component/all) finds.
 func TestPrograms(t *testing.T) {
 	const hardened = "profiling tls-cipher-suites +"
-	const always = "goaway-chance kubelet-certificate-authority profiling shutdown-delay-duration " +
+	const always = "kubelet-certificate-authority profiling shutdown-delay-duration " +
 		"shutdown-send-retry-after shutdown-watch-termination-grace-period tls-cipher-suites"
 	for _, c := range []struct {
 		name, more string

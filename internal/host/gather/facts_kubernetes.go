@@ -242,6 +242,7 @@ var settings = map[string]map[string]string{
 		"etcd-servers":               facts.EtcdServers, "etcd-prefix": facts.EtcdPrefix,
 		"etcd-servers-overrides": facts.EtcdOverrides,
 		"emulated-version":       facts.Emulated,
+		"goaway-chance":          facts.GoawayChance,
 	},
 	"etcd.yaml":                    {facts.KeysAnnotation: facts.EtcdKeys},
 	"kube-controller-manager.yaml": {"cluster-cidr": facts.PodRanges},
