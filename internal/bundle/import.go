@@ -17,6 +17,8 @@ import (
 	"github.com/docker/go-units"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // maxIndex is the size limit in bytes for indexes and manifests, which are read into memory.
@@ -161,9 +163,9 @@ func truncatedError(err error) error {
 }
 
 func readIndex(r io.Reader) (*v1.IndexManifest, error) {
-	b, err := io.ReadAll(io.LimitReader(r, maxIndex))
+	b, err := limited.ReadAll(r, maxIndex)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", indexFile, err)
 	}
 	var index v1.IndexManifest
 	if err := json.Unmarshal(b, &index); err != nil {

@@ -14,6 +14,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // NotFoundError reports that the store does not contain the requested bundle.
@@ -280,7 +282,7 @@ func (s *Store) readIndex(ctx context.Context) (index *v1.IndexManifest, release
 // index reads index.json. A store that does not exist yet is empty, but a missing index in an existing store is an
 // error.
 func (s *Store) index() (*v1.IndexManifest, error) {
-	b, err := os.ReadFile(filepath.Join(s.dir, indexFile))
+	b, err := limited.ReadFile(filepath.Join(s.dir, indexFile), limited.Records)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(s.dir, layoutFile)); err == nil {
 			return nil,

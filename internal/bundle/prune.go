@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Unneeded describes the bundles and files that Prune removes.
@@ -104,7 +106,7 @@ func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
 		return err
 	}
 	for _, f := range notes {
-		b, err := os.ReadFile(f)
+		b, err := limited.ReadFile(f, limited.Records)
 		if err != nil {
 			return err
 		}

@@ -17,6 +17,8 @@ import (
 	"github.com/gofrs/flock"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/renameio/v2"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Store is a directory that holds bundles. Its methods may be called from several goroutines and processes at once.
@@ -44,7 +46,7 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	layout, err := os.ReadFile(filepath.Join(abs, layoutFile))
+	layout, err := limited.ReadFile(filepath.Join(abs, layoutFile), limited.Settings)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if others, err := os.ReadDir(abs); err == nil && len(others) > 0 && !onlyStoreFiles(others) {

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -85,7 +86,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	if err != nil {
 		return cmdline.Usage(err)
 	}
-	content, err := os.ReadFile(target)
+	content, err := limited.ReadFile(target, limited.Key)
 	if err != nil {
 		return cmdline.Usage(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/push"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -160,7 +161,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 		return to, cmdline.Usagef("--username and --password-stdin must be used together")
 	}
 	if f.ca != "" {
-		if to.CAs, err = os.ReadFile(f.ca); err != nil {
+		if to.CAs, err = limited.ReadFile(f.ca, limited.Settings); err != nil {
 			return to, cmdline.Usagef("--ca: %w", err)
 		}
 		if !x509.NewCertPool().AppendCertsFromPEM(to.CAs) {
@@ -170,12 +171,15 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	if !f.passwordStdin {
 		return to, nil
 	}
-	password, err := io.ReadAll(c.InOrStdin())
-	to.Username, to.Password = f.username, strings.TrimRight(string(password), "\r\n")
-	if err == nil && to.Password == "" {
-		err = cmdline.Usagef("--password-stdin: the password is empty")
+	password, err := limited.ReadAll(c.InOrStdin(), limited.Key)
+	if err != nil {
+		return to, cmdline.Usagef("--password-stdin: %w", err)
 	}
-	return to, err
+	to.Username, to.Password = f.username, strings.TrimRight(string(password), "\r\n")
+	if to.Password == "" {
+		return to, cmdline.Usagef("--password-stdin: the password is empty")
+	}
+	return to, nil
 }
 
 func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {

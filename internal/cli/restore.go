@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -105,7 +106,7 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 	if path == "" {
 		return backup.KeyFile{}, nil
 	}
-	content, err := os.ReadFile(path)
+	content, err := limited.ReadFile(path, limited.Key)
 	if err != nil {
 		return backup.KeyFile{}, cmdline.Usage(err)
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Component is the version-independent build recipe in distro/NAME/component.yaml. Strings may contain ${version}
@@ -233,7 +235,7 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 	dir := filepath.Join(distro, owner)
 	for _, name := range []string{v.Version + ".mod", "go.mod"} {
 		file := filepath.Join(dir, name)
-		b, err := os.ReadFile(file)
+		b, err := limited.ReadFile(file, limited.Settings)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}

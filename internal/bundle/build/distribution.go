@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Distribution lists the distribution packages that hosts and images need. It is read from distro/NAME.yaml.
@@ -156,7 +156,7 @@ func readDistribution(distro, name string) (*Distribution, error) {
 // key returns the cache key of the distribution. It covers the requested packages but not their available versions, so
 // the package sources are queried again only on request.
 func (d *Distribution) key(t toolchain) (string, error) {
-	b, err := os.ReadFile(d.file)
+	b, err := limited.ReadFile(d.file, limited.Settings)
 	if err != nil {
 		return "", err
 	}

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // A cacheEntry is a build record in the store. It holds the outputs of a build under a key derived from all the inputs,
@@ -55,7 +56,7 @@ func recordFileName(name, key string) string { return name + "-" + key + ".json"
 
 // loadRecord reads a build record into n and reports whether the record exists and all its blobs are intact.
 func loadRecord(store *bundle.Store, name, key string, n cacheEntry) (bool, error) {
-	b, err := os.ReadFile(filepath.Join(store.Builds(), recordFileName(name, key)))
+	b, err := limited.ReadFile(filepath.Join(store.Builds(), recordFileName(name, key)), limited.Records)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -111,7 +112,7 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 		fmt.Fprintln(sum, t.cc, libraryVersions(c.Requires.Packages))
 	}
 	add := func(name, file string) error {
-		b, err := os.ReadFile(file)
+		b, err := limited.ReadFile(file, limited.Records)
 		if err != nil {
 			return err
 		}
@@ -178,7 +179,7 @@ func (c Component) sourceSum() (string, error) {
 		return "", nil
 	}
 	file := c.pin.sum()
-	b, err := os.ReadFile(file)
+	b, err := limited.ReadFile(file, limited.Records)
 	if err != nil {
 		return "", err
 	}

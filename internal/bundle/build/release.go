@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +13,8 @@ import (
 
 	"golang.org/x/mod/semver"
 	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // InvalidError reports a request that can never succeed, such as an undeclared version or platform, or invalid data in
@@ -181,7 +182,7 @@ func baseOfNewerPatch(releases []Release, version string) (base Release, newer b
 }
 
 func readYAML(file string, v any) error {
-	b, err := os.ReadFile(file)
+	b, err := limited.ReadFile(file, limited.Settings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return invalid("%s does not exist", file)
 	}

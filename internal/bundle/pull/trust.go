@@ -5,12 +5,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
-	"os"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/pull/signature"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // trust holds the trust anchors for verifying servers and signatures.
@@ -46,7 +46,7 @@ func readTrust(o Options) (t trust, err error) {
 // parseFileOrDefault parses the file given with a flag, or text if no file was given.
 func parseFileOrDefault[T any](flag, file, text string, parse func(string) (*T, error)) (*T, error) {
 	if file != "" {
-		b, err := os.ReadFile(file)
+		b, err := limited.ReadFile(file, limited.Settings)
 		if err != nil {
 			return nil, build.Invalid("%s: %w", flag, err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // identities provides the keys to log in with, from files and from agents. Each key is unlocked once, and each agent is
@@ -142,7 +143,7 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 
 // readPublic reads a public key or certificate. It returns nil if the file contains neither.
 func readPublic(file string) ssh.PublicKey {
-	b, _ := os.ReadFile(file)
+	b, _ := limited.ReadFile(file, limited.Key)
 	key, _, _, _, _ := ssh.ParseAuthorizedKey(b)
 	return key
 }
@@ -214,7 +215,7 @@ func (k lockedKey) SignWithAlgorithm(io.Reader, []byte, string) (*ssh.Signature,
 
 // readKey reads a private key, or a public key whose private key an agent may hold.
 func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKey, error) {
-	b, err := os.ReadFile(file)
+	b, err := limited.ReadFile(file, limited.Key)
 	if err != nil {
 		return nil, readPublic(file + ".pub"), err
 	}
@@ -263,7 +264,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 	if done {
 		return nil
 	}
-	b, err := os.ReadFile(file)
+	b, err := limited.ReadFile(file, limited.Key)
 	if err != nil {
 		return err
 	}

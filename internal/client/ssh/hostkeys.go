@@ -16,6 +16,8 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // FirstContact describes an unknown host key for the user to accept or reject.
@@ -52,7 +54,7 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 	if f != nil && f.info.ModTime().Equal(info.ModTime()) && f.info.Size() == info.Size() {
 		return f, nil
 	}
-	content, err := os.ReadFile(name)
+	content, err := limited.ReadFile(name, limited.Records)
 	if err != nil {
 		return nil, err
 	}

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // checkRevoked returns an error if a host key is listed in RevokedHostKeys. As with ssh(1), an unreadable file rejects
@@ -26,7 +27,7 @@ func checkRevoked(ctx context.Context, r *route, shown ssh.PublicKey) error {
 // revokedIn reports whether a file revokes a key. The file is a list of public keys, or a key revocation list (KRL),
 // which is queried with ssh-keygen.
 func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, error) {
-	content, err := os.ReadFile(file)
+	content, err := limited.ReadFile(file, limited.Records)
 	if err != nil {
 		return false, err
 	}

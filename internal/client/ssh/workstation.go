@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // workstation provides the host-independent inputs of the SSH configuration: files, commands and local names. Results
@@ -64,7 +66,7 @@ func (w *workstation) read(glob string) []configFile {
 			names = []string{glob} // it may be a literal name with glob characters
 		}
 		for _, name := range names {
-			content, err := os.ReadFile(name)
+			content, err := limited.ReadFile(name, limited.Settings)
 			if err == nil {
 				files = append(files, configFile{parseConfig(name, string(content)), !w.isTrustedFile(name)})
 			} else if !errors.Is(err, fs.ErrNotExist) {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -40,7 +41,11 @@ func MergeWithFile(path string, add *api.Config, former []string) (*api.Config, 
 
 // read reads a kubeconfig. It returns an empty one if the file does not exist.
 func read(path string) (*api.Config, error) {
-	existing, err := clientcmd.LoadFromFile(path)
+	content, err := limited.ReadFile(path, limited.Records)
+	var existing *api.Config
+	if err == nil {
+		existing, err = clientcmd.Load(content)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewConfig(), nil
 	}

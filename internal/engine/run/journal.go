@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Journal records the events of a run, one JSON object per line, in a file named after the run's ID. Journals are for
@@ -100,19 +101,27 @@ func ReadRun(dir, id string) ([]event.Event, error) {
 
 func readEvents(r io.Reader) ([]event.Event, error) {
 	var events []event.Event
-	b := bufio.NewReader(r)
-	for {
-		line, err := b.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return events, nil
-		}
-		if err != nil {
-			return events, err
-		}
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, int(maxEvent))
+	lines.Split(completeLines)
+	for lines.Scan() {
 		var v event.Event
-		if err := json.Unmarshal(line, &v); err != nil {
+		if err := json.Unmarshal(lines.Bytes(), &v); err != nil {
 			return events, fmt.Errorf("cannot parse line %d of the run journal: %w", len(events)+1, err)
 		}
 		events = append(events, v)
 	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return events, fmt.Errorf("line %d of the run journal is %w", len(events)+1,
+			limited.TooLargeError{Limit: maxEvent})
+	}
+	return events, lines.Err()
+}
+
+// maxEvent limits one line of a journal. The longest is an error that lists every host.
+const maxEvent = limited.Records
+
+// completeLines is a bufio.SplitFunc that drops a last line without a newline, which a killed run leaves behind.
+func completeLines(data []byte, _ bool) (advance int, line []byte, err error) {
+	return bufio.ScanLines(data, false)
 }

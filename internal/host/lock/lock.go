@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // DefaultPath is on a file system that is cleared at boot. It names the holder, but only flock(2) decides whether the
@@ -42,7 +42,7 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		busy = &protocol.Holder{Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
 			Doing: "starting"}
-		b, readErr := io.ReadAll(f)
+		b, readErr := limited.ReadAll(f, limited.Settings)
 		// The holder may not have written its details yet.
 		_ = json.Unmarshal(b, busy)
 		return nil, busy, errors.Join(readErr, f.Close())

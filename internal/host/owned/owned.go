@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -89,7 +90,7 @@ func (l *List) read(file string, v any) error {
 		return err
 	}
 	defer func() { _ = r.Close() }()
-	b, err := io.ReadAll(r)
+	b, err := limited.ReadAll(r, limited.Records)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", file, err)
 	}
@@ -240,7 +241,11 @@ func ReadFile(files resource.Files, file string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = r.Close() }()
-	return io.ReadAll(r)
+	content, err := limited.ReadAll(r, limited.Records)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", file, err)
+	}
+	return content, nil
 }
 
 func keptPath(digest string) string { return path.Join(keptDir, strings.TrimPrefix(digest, "sha256:")) }

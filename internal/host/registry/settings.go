@@ -7,9 +7,9 @@ package registry
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 
 	"github.com/kubewright/kubewright/internal/cluster/source"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Settings is the registry configuration of one host.
@@ -50,7 +50,7 @@ func ReadSettings(path string) (s Settings, err error) {
 }
 
 func readJSON(path string, into any) error {
-	text, err := os.ReadFile(path)
+	text, err := limited.ReadFile(path, limited.Settings)
 	if err != nil {
 		return err
 	}

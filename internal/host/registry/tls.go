@@ -7,9 +7,10 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // PeerName is a DNS name in every registry's certificate. It is not a valid host name, so no kubelet certificate can
@@ -37,7 +38,7 @@ type keys struct {
 }
 
 func (k *keys) roots() (*x509.CertPool, error) {
-	text, err := os.ReadFile(k.ca)
+	text, err := limited.ReadFile(k.ca, limited.Settings)
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(text)
 	return pool, err

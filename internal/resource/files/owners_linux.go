@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // localOwners caches the users and groups from passwd(5) and group(5), because every Stat looks up one of each. It is
@@ -75,7 +76,7 @@ func (l Local) readOwners(file string) ([]localOwner, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := io.ReadAll(f)
+	b, err := limited.ReadAll(f, limited.Records)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
 	}
