@@ -231,12 +231,6 @@ type Slow interface {
 	Takes() time.Duration
 }
 
-// Remediable is a probe that offers a fix for when waiting does not help.
-type Remediable interface {
-	// Remediation returns a resource that is applied once after the probe has failed for a while.
-	Remediation() Resource
-}
-
 // Explained is a resource that can explain why it still differs after it was applied.
 type Explained interface {
 	// WhyNot returns the explanation, or "" if none is known.

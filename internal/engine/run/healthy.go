@@ -97,8 +97,9 @@ var errUnhealthy = errors.New("health check timed out")
 func remediations(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
 	var fixes []resource.Resource
 	for _, p := range probes {
-		if c, ok := p.(resource.Remediable); ok && unhealthy[p.ID().String()] != "" {
-			fixes = append(fixes, c.Remediation())
+		why := unhealthy[p.ID().String()]
+		if x := resource.EscalationOf(p, why); why != "" && x.Routine {
+			fixes = append(fixes, x.Fix)
 		}
 	}
 	return fixes

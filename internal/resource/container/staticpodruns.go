@@ -33,9 +33,10 @@ const MaybeNoImage = "its image may be missing; see \"journalctl -u kubelet\""
 // ID identifies the check by the Pod's name.
 func (p StaticPodRuns) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
-// Remediation returns the resource that makes the kubelet start the Pod.
-func (p StaticPodRuns) Remediation() resource.Resource {
-	return StaticPodStarted{Name: p.Name, Digest: p.Digest}
+// Escalation makes the kubelet start the Pod.
+func (p StaticPodRuns) Escalation(string) resource.Escalation {
+	return resource.Escalation{Action: "restart the kubelet", Fix: StaticPodStarted{Name: p.Name, Digest: p.Digest},
+		After: startTimeout, Routine: true}
 }
 
 // Follows returns the manifest's ID: the check cannot pass until the manifest is up to date.

@@ -52,7 +52,7 @@ func TestStaticPodStarted(t *testing.T) {
 				env := m.Env(nil)
 				m.DeclareUnit("kubelet.service", true, true)
 				m.SetRuntime(c.is)
-				p := runs.Remediation()
+				p := runs.Escalation("").Fix
 				differs := func() bool {
 					t.Helper()
 					o, err := p.Observe(t.Context(), env)

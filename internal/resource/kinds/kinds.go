@@ -57,7 +57,7 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
 	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
-	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, mount.Required{},
+	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, mount.Required{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
 	kernel.ProxyARP{},

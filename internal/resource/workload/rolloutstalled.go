@@ -19,8 +19,11 @@ type RolloutNotStalled struct {
 	Of Rollout `json:"of"`
 }
 
-// Remediation returns the resource that continues a rollout stalled by dead nodes.
-func (p Rollout) Remediation() resource.Resource { return RolloutNotStalled{p} }
+// Escalation continues the rollout of a DaemonSet that dead nodes have stalled.
+func (p Rollout) Escalation(string) resource.Escalation {
+	return resource.Escalation{Action: "replace the outdated Pods if dead nodes stall the rollout",
+		Fix: RolloutNotStalled{p}, After: 75 * time.Second, Routine: true}
+}
 
 // ID is named after the workload.
 func (r RolloutNotStalled) ID() resource.ID {

@@ -28,7 +28,7 @@ func TestRolloutNotStalled(t *testing.T) {
 			a.Put(fmt.Sprintf("{apiVersion: v1, kind: Pod, spec: {nodeName: n%d}, metadata: {namespace: x, name: p%d, "+
 				"labels: {app: x, pod-template-generation: %q}}, "+ready, i, i, on[2], on[1]))
 		}
-		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Remediation()
+		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Escalation("").Fix
 		interrupted := make(chan struct{}) // interrupt as soon as Apply waits
 		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {

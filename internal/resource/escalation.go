@@ -1,0 +1,57 @@
+package resource
+
+import "time"
+
+// Remediable is a probe that knows what to do when waiting does not help. Every kind of probe implements it.
+type Remediable interface {
+	// Escalation returns the response to a failure. The argument is the reason that Check reported, or "" if the probe
+	// has not failed yet. It runs on the workstation and has no side effects, so fields that only it reads are tagged
+	// `json:"-"`.
+	Escalation(why string) Escalation
+}
+
+// Escalation is the response to a failing probe. Plans show it, apply runs it, and status derives its remedy from it.
+// It takes one of three forms:
+//
+//   - Action and Fix: apply waits, and applies Fix if the probe still fails.
+//   - Action alone: a resource of the probe's step observes the same fault, so an ordinary change repairs it.
+//   - Advice alone: apply cannot repair the fault.
+type Escalation struct {
+	// Action describes what apply does, as an imperative: "restart kubelet.service".
+	Action string
+	// Fix is applied when the probe has failed without interruption for the duration After. If Fix finds nothing to
+	// change, it is tried again later. It changes the host at most once per step. It must not be Destructive: a change
+	// that loses data is an ordinary resource of the step.
+	Fix   Resource
+	After time.Duration
+	// Routine marks a Fix that only completes the work of its step, and may therefore run in any step that has work.
+	// Any other Fix counts as a disruption: it runs only if the plan that the user saw announced it for the failing
+	// probe, and it obeys the limits of the step's groups and outages.
+	Routine bool
+	// Restarts identifies the resource, such as a unit, whose process Fix restarts. A plan that changes this resource
+	// starts the process anyway, and omits the escalation.
+	Restarts ID
+	// Advice tells the user what to do, in a sentence without a final period. It never suggests apply. If Action is
+	// set too, Advice only says where to find details, and starts in lower case or with a quoted command.
+	Advice string
+}
+
+// EscalationOf returns the response to a probe that fails for the given reason.
+func EscalationOf(p Probe, why string) Escalation {
+	if r, ok := p.(Remediable); ok {
+		return r.Escalation(why)
+	}
+	return Escalation{}
+}
+
+// Remedy returns what a user should do about the failure.
+func (e Escalation) Remedy() string {
+	if e.Action == "" {
+		return e.Advice
+	}
+	remedy := `Run "kubewright apply" to ` + e.Action
+	if e.Advice != "" {
+		remedy += "; " + e.Advice
+	}
+	return remedy
+}
