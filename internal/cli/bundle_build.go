@@ -27,7 +27,7 @@ It requires Linux with Go, gcc, pkg-config and a static libseccomp, and reports 
 The first build takes many minutes and about 10 GB of cache space. Unchanged components are not rebuilt, and an
 interrupted build resumes. The same source, compilers and packages produce the same digests.
 
-apt downloads the packages if it has Debian sources. Otherwise, or with --mirror deb.debian.org=URL, they are
+apt downloads the packages if it has Debian sources. Otherwise, or with --mirror debian=URL, they are
 downloaded without apt and verified against Debian's keyring. The package repository for hostPreparation.packages is
 included only if apt downloads and apt-utils is installed.
 
@@ -81,7 +81,7 @@ version keep them until you pass --without.`,
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.StringArrayVar(&downloads.Mirrors, "mirror", nil,
-		"mirror for Debian packages, as `deb.debian.org=URL`; bypasses apt")
+		"mirror for Debian packages, as `debian=URL`; bypasses apt")
 	p.StringVar(&downloads.CAFile, "ca-file", "",
 		"PEM `file` with additional CAs to trust for the Debian mirror or the proxy")
 	p.StringVar(&downloads.DebianKeyring, "debian-keyring", "", debianKeyringUsage)

@@ -26,7 +26,7 @@ It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io, ghcr.io
 honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 
 Host images are assembled from Debian packages. apt downloads them if it has Debian sources. Otherwise, or with
---mirror deb.debian.org=URL, they are downloaded without apt and verified against Debian's keyring. The package
+--mirror debian=URL, they are downloaded without apt and verified against Debian's keyring. The package
 repository for hostPreparation.packages is included only if apt downloads and apt-utils is installed.
 
 --kubernetes also accepts a newer patch of a supported minor version. The other components keep their versions, and

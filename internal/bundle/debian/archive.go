@@ -19,6 +19,9 @@ import (
 // Origin is the host that serves Debian's repositories, at /debian and /debian-security.
 const Origin = "deb.debian.org"
 
+// MirrorName stands for Origin in --mirror.
+const MirrorName = "debian"
+
 // parallel is the number of packages that are downloaded concurrently.
 const parallel = 4
 

@@ -63,7 +63,7 @@ func (c debianClient) Document(ctx context.Context, url string) ([]byte, error) 
 	content, err := c.client.document(ctx, url, "*/*")
 	if errors.Is(err, errNotFound) {
 		err = fmt.Errorf("%w\nUnlike in apt's sources, the URL in --mirror %s=URL is the parent of the directories "+
-			"debian and debian-security", err, debian.Origin)
+			"debian and debian-security", err, debian.MirrorName)
 	}
 	return content, err
 }

@@ -16,20 +16,24 @@ type mirrors map[string]*url.URL
 // may contain a password.
 func parseMirrors(list, known []string) (mirrors, error) {
 	m := mirrors{}
-	known = append(slices.Clone(known), debian.Origin)
+	known = append(slices.Clone(known), debian.MirrorName)
 	for _, text := range list {
 		origin, to, _ := strings.Cut(text, "=")
+		name := origin
+		if origin == debian.MirrorName || origin == debian.Origin {
+			name, origin = debian.MirrorName, debian.Origin
+		}
 		u, err := url.Parse(strings.TrimRight(to, "/"))
 		switch {
-		case !slices.Contains(known, origin):
+		case !slices.Contains(known, name):
 			return nil, build.Invalid("--mirror: expected ORIGIN=URL, where ORIGIN is one of %s",
 				strings.Join(known, ", "))
 		case m[origin] != nil:
-			return nil, build.Invalid("--mirror is given twice for %s: remove one", origin)
+			return nil, build.Invalid("--mirror is given twice for %s: remove one", name)
 		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
 			strings.ContainsAny(to, "?#"):
 			return nil, build.Invalid("--mirror %s: expected a URL such as https://HOST/PATH, without credentials or a query",
-				origin)
+				name)
 		}
 		m[origin] = u
 	}

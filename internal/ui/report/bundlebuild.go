@@ -42,7 +42,7 @@ func showMissingRepository(w io.Writer, b *bundle.Bundle) {
 	if hasImages && !slices.ContainsFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages }) {
 		fmt.Fprint(w, "\nThis bundle has no package repository. If you use hostPreparation.packages, set\n"+
 			"hostPreparation.packageManagers.apt.source to host or a URL. To add the repository, run this command\n"+
-			"with --update-packages on Debian with apt-utils, without --mirror deb.debian.org or --debian-keyring.\n")
+			"with --update-packages on Debian with apt-utils, without --mirror debian or --debian-keyring.\n")
 	}
 }
 

@@ -19,14 +19,14 @@ import (
 )
 
 // Mirror serves Debian's real repositories until the test ends, and returns a value for --mirror, such as
-// "deb.debian.org=http://127.0.0.1:40000". See Handler.
+// "debian=http://127.0.0.1:40000". See Handler.
 func Mirror(t testing.TB) string {
 	s := httptest.NewServer(Handler(t))
 	t.Cleanup(s.Close)
-	return "deb.debian.org=" + s.URL
+	return "debian=" + s.URL
 }
 
-// Handler serves /debian and /debian-security as deb.debian.org does, for any release and architecture. On the first
+// Handler serves /debian and /debian-security as Debian's archive does, for any release and architecture. On the first
 // request for a file, apt downloads it from this machine's configured sources. Packages and indexes are cached between
 // runs in the user's cache directory. InRelease files expire, so each Handler downloads them again.
 func Handler(t testing.TB) http.Handler {
