@@ -23,6 +23,8 @@ type document struct {
 	warnings  []Problem
 	// controls has the first control character of each field that has one where none is allowed.
 	controls map[string]rune
+	// booleans lists the string fields that are set to true or false without quotes.
+	booleans []string
 	nodes    int  // YAML nodes visited, with aliases expanded
 	values   int  // values visited in free-form fields
 	tooLarge bool // nodes exceeded maxNodes
@@ -200,6 +202,9 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 			continue
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
+		if v.Field(index).Kind() == reflect.String {
+			d.noteBoolean(join(field, k.Value), values[k.Value])
+		}
 	}
 }
 
@@ -219,7 +224,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
-		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0)))
+		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamTypes()[upstreamKinds[field]])))
 		return
 	}
 	v.Set(reflect.MakeMap(v.Type()))
@@ -239,8 +244,8 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		if n.Tag != "!!str" && field != "kubernetesVersion" { // quoting would not make 1.37 a valid version
-			d.reject(field, "a string: put it in quotes", "%s is %s", maskSecret(field, n.Value), kindOf(n))
+		if !hasText(n) {
+			d.reject(field, "a string", "it is %s", kindOf(n))
 			return
 		}
 		d.noteControlCharacter(field, n.Value)

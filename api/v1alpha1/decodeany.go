@@ -16,30 +16,34 @@ const (
 )
 
 // decodeAny decodes a node into a JSON-compatible value: a string, bool, int64, float64, slice or map. It returns nil
-// for null. It also returns nil for an unsupported value, and records a problem.
-func (d *document) decodeAny(n *yaml.Node, field string, depth int) any {
+// for null. It also returns nil for an unsupported value, and records a problem. of is the upstream type of the value, or
+// nil if it is unknown.
+func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit() || !d.visitAny(field, depth) {
 		return nil
 	}
 	switch n.Kind {
 	case yaml.AliasNode:
-		value := d.decodeAny(n.Alias, field, depth+1)
+		value := d.decodeAny(n.Alias, field, depth+1, of)
 		d.positions[field] = position{n.Line, n.Column}
 		return value
 	case yaml.MappingNode:
-		return d.decodeAnyMap(n, field, depth)
+		return d.decodeAnyMap(n, field, depth, of)
 	case yaml.SequenceNode:
 		list := make([]any, 0, len(n.Content))
 		for i, c := range n.Content {
 			at := fmt.Sprintf("%s[%d]", field, i)
-			value := d.decodeAny(c, at, depth+1)
+			value := d.decodeAny(c, at, depth+1, itemType(of))
 			if d.empty[at] {
 				d.reject(at, "a value", "it is empty")
 			}
 			list = append(list, value)
 		}
 		return list
+	}
+	if (of == "string" || of == "duration") && hasText(n) {
+		return n.Value
 	}
 	return d.decodeAnyScalar(n, field)
 }
@@ -60,7 +64,7 @@ func (d *document) visitAny(field string, depth int) bool {
 	return true
 }
 
-func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int) map[string]any {
+func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int, of any) map[string]any {
 	m := map[string]any{}
 	keys, values := d.pairs(n, field, 0)
 	for _, k := range keys {
@@ -70,7 +74,8 @@ func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int) map[strin
 				"a key has %d characters", len(k.Value))
 			continue
 		}
-		if value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1); value != nil {
+		value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1, fieldType(of, k.Value))
+		if value != nil {
 			m[k.Value] = value
 		}
 	}
@@ -82,7 +87,7 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 	case "!!null":
 		d.empty[field] = true
 		return nil
-	case "!!str":
+	case "!!str", "!!timestamp":
 		return n.Value
 	case "!!bool":
 		var b bool
@@ -100,9 +105,6 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 		if n.Decode(&f) == nil && !math.IsNaN(f) && !math.IsInf(f, 0) {
 			return f
 		}
-	case "!!timestamp":
-		d.reject(field, "a string: put it in quotes", "%s is %s", n.Value, kindOf(n))
-		return nil
 	}
 	d.reject(field, "a string, a number, true or false", "%q is %s that JSON cannot represent", n.Value, kindOf(n))
 	return nil

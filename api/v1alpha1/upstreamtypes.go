@@ -30,15 +30,37 @@ var upstreamTypes = sync.OnceValue(func() map[string]any {
 	return types
 })
 
+// upstreamKinds maps each free-form field to the name of its upstream type.
+var upstreamKinds = map[string]string{
+	"kubelet.config": "KubeletConfiguration", "kubeProxy.config": "KubeProxyConfiguration",
+}
+
+// fieldType returns the upstream type of a struct's field or a map's value, or nil if it is unknown.
+func fieldType(of any, name string) any {
+	fields, _ := of.(map[string]any)
+	if each, isMap := fields["*"]; isMap {
+		return each
+	}
+	return fields[name]
+}
+
+// itemType returns the upstream type of a list's items, or nil if the type is not a list.
+func itemType(of any) any {
+	if list, ok := of.([]any); ok {
+		return list[0]
+	}
+	return nil
+}
+
 // checkUpstream validates a configuration against its upstream type. A value of the wrong type is an error, because the
 // component would not start. A field that no supported Kubernetes version has is only a warning, because Kubernetes
 // ignores it. All supported versions are considered, because the file need not specify one.
-func (v *validation) checkUpstream(field string, config map[string]any, kind string) {
+func (v *validation) checkUpstream(field string, config map[string]any) {
 	c := typeCheck{validation: v, reported: map[string]bool{}}
 	for _, p := range v.problems {
 		c.reported[p.Field] = true
 	}
-	c.check(field, config, upstreamTypes()[kind])
+	c.check(field, config, upstreamTypes()[upstreamKinds[field]])
 }
 
 // typeCheck validates values against upstream types. It skips fields that already have a problem.
@@ -115,7 +137,7 @@ type scalarType struct {
 
 // scalarTypes holds the scalar types used in upstreamtypes.json, by name.
 var scalarTypes = map[string]scalarType{
-	"string":   {"a string: put it in quotes", isText},
+	"string":   {"a string", isText},
 	"bool":     {"true or false, without quotes", func(value any) bool { _, ok := value.(bool); return ok }},
 	"int32":    {"an integer up to 2147483647, without quotes", wholeNumber(math.MinInt32, math.MaxInt32)},
 	"uint32":   {"an integer, without quotes", wholeNumber(0, math.MaxUint32)},

@@ -38,7 +38,7 @@ var (
 	packageName  = lazyRegexp(`^[a-z0-9][a-z0-9+.-]+$`) // Debian Policy 5.6.1
 	moduleName   = lazyRegexp(`^[A-Za-z0-9_-]+$`)
 	sysctlName   = lazyRegexp(`^[a-z0-9_-]+([./][A-Za-z0-9_:*-]+)+$`)
-	octalMode    = lazyRegexp(`^0?[0-7]{3,4}$`)
+	octalMode    = lazyRegexp(`^(0o?)?[0-7]{3,4}$`)
 	journalBytes = lazyRegexp(`^[1-9][0-9]*[KMGT]$`)
 	registryHost = lazyRegexp(`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$`)
 	envName      = lazyRegexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
@@ -65,6 +65,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkOwnRegistry(c)
 	v.warnAboutAPINames(c)
 	v.checkControlCharacters()
+	v.checkBooleans()
 }
 
 // isSet reports whether the file sets a value for a field.
@@ -555,7 +556,8 @@ func (v *validation) checkFiles(list []File) {
 		if !isCleanAbsPath(f.Path) {
 			v.wrongOrMissing(at+".path", f.Path, "an absolute file path")
 		}
-		v.matches(at+".mode", f.Mode, octalMode, `octal permissions in quotes, such as "0644"`)
+		v.matches(at+".mode", f.Mode, octalMode, "octal permissions, such as 0644")
+		v.warnAboutDecimalMode(at+".mode", f.Mode)
 		v.matches(at+".owner", f.Owner, ownerName, "user:group")
 		for n, r := range f.Roles {
 			oneOf(v, fmt.Sprintf("%s.roles[%d]", at, n), r, Roles...)

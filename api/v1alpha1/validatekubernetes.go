@@ -49,7 +49,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkArgs("scheduler.extraArgs", c.Scheduler.ExtraArgs, extraargs.Scheduler)
 	oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables, IPTables, IPVS)
 	v.checkConfig("kubeProxy.config", "", c.KubeProxy.Config, kubeProxyFields)
-	v.checkUpstream("kubeProxy.config", c.KubeProxy.Config, "KubeProxyConfiguration")
+	v.checkUpstream("kubeProxy.config", c.KubeProxy.Config)
 	v.checkKubelet(c)
 	v.checkCertificates(c.Certificates)
 	v.checkEncryption(c.Encryption)
@@ -99,7 +99,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.duration("etcd.compactionRetention", e.CompactionRetention, time.Minute, maxValidity)
 	case "revision":
 		if n, err := strconv.ParseUint(e.CompactionRetention, 10, 31); err != nil || n < 1 {
-			v.reject("etcd.compactionRetention", "the number of revisions to keep, in quotes", "%q is not a valid number of revisions",
+			v.reject("etcd.compactionRetention", "the number of revisions to keep", "%q is not a valid number of revisions",
 				e.CompactionRetention)
 		}
 	}
@@ -295,7 +295,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 		}
 	}
 	v.checkConfig("kubelet.config", "", k.Config, kubeletFields)
-	v.checkUpstream("kubelet.config", k.Config, "KubeletConfiguration")
+	v.checkUpstream("kubelet.config", k.Config)
 }
 
 func (v *validation) checkReserved(field string, reserved map[string]string) {

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -42,7 +42,7 @@ set there.`,
 				path = args[0]
 			}
 			if content, err := readFile(c, file); err == nil {
-				_ = yaml.Unmarshal(content, &s.file) // reporting errors is left to "kubewright validate"
+				s.file, _ = clusterfile.Values(content) // reporting errors is left to "kubewright validate"
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)
 			}
@@ -189,6 +189,9 @@ func typeName(n *schema.Node) string {
 	case n.Type == "array":
 		return "list of " + typeName(n.Items) + "s"
 	case isMap:
+		if types, several := values["type"].([]any); several {
+			return fmt.Sprintf("map of %ss", types[0])
+		}
 		return fmt.Sprintf("map of %ss", values["type"])
 	case n.Additional == true:
 		return "free-form object"

@@ -373,6 +373,6 @@ func GroupOf(h v1alpha1.Host) string {
 // Permissions returns the file's mode. Validation of the cluster file guarantees that it is an octal number.
 func (f File) Permissions() fs.FileMode {
 	var m fs.FileMode
-	_, _ = fmt.Sscanf(f.Mode, "%o", &m)
+	_, _ = fmt.Sscanf(strings.TrimPrefix(f.Mode, "0o"), "%o", &m)
 	return m.Perm()
 }

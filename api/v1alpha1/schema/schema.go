@@ -40,17 +40,56 @@ type Node struct {
 	Additional any              `json:"additionalProperties,omitempty"`
 	Defs       map[string]*Node `json:"$defs,omitempty"`
 
-	order []string // property names in declaration order, which editors follow
+	// alsoTypes lists the types that are accepted besides Type. YAML gives them to text without quotes.
+	alsoTypes []string
+	order     []string // property names in declaration order, which editors follow
 }
 
 // MarshalJSON encodes the node with its properties in declaration order.
 func (n *Node) MarshalJSON() ([]byte, error) {
 	type plain Node
+	var types any
+	if len(n.alsoTypes) > 0 {
+		types = append([]string{n.Type}, n.alsoTypes...)
+	} else if n.Type != "" {
+		types = n.Type
+	}
 	return json.Marshal(struct {
+		Schema string `json:"$schema,omitempty"`
+		Title  string `json:"title,omitempty"`
+		Type   any    `json:"type,omitempty"`
 		*plain
 		Properties properties       `json:"properties,omitzero"`
 		Defs       map[string]*Node `json:"$defs,omitempty"`
-	}{(*plain)(n), properties{n.order, n.Properties}, n.Defs})
+	}{n.Schema, n.Title, types, (*plain)(n), properties{n.order, n.Properties}, n.Defs})
+}
+
+// UnmarshalJSON decodes a node. If the node accepts several types, Type is the first.
+func (n *Node) UnmarshalJSON(content []byte) error {
+	type plain Node
+	all := struct {
+		*plain
+		Type json.RawMessage `json:"type"`
+	}{plain: (*plain)(n)}
+	if err := json.Unmarshal(content, &all); err != nil || all.Type == nil {
+		return err
+	}
+	var types []string
+	if json.Unmarshal(all.Type, &types) == nil && len(types) > 0 {
+		n.Type, n.alsoTypes = types[0], types[1:]
+		return nil
+	}
+	return json.Unmarshal(all.Type, &n.Type)
+}
+
+// acceptBooleans lets a string, or each string in a list, also be true or false.
+func (n *Node) acceptBooleans() {
+	if n.Items != nil {
+		n = n.Items
+	}
+	if n.Type == "string" {
+		n.alsoTypes = append(n.alsoTypes, "boolean")
+	}
 }
 
 // properties is a map of properties that is encoded in a fixed order.
@@ -285,7 +324,7 @@ func (g generator) addEnums(top *Node) error {
 			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not a string field", path))
 			continue
 		}
-		n.Enum = nil
+		n.Enum, n.alsoTypes = nil, nil
 		for _, v := range values {
 			value := ""
 			switch v := v.(type) {
@@ -398,7 +437,10 @@ func (g generator) define(name string) error {
 		}
 		// A field named like a constant, such as Kind, must have that constant's value.
 		if value, ok := g.consts[f.Names[0].Name]; ok && field.Type == "string" && field.Enum == nil {
-			field.Const = value
+			field.Const, field.alsoTypes = value, nil
+		}
+		if key == "value" || key == "passwordCommand" {
+			field.acceptBooleans()
 		}
 		field.Description = lowerFirst(commentText(f.Doc), f.Names[0].Name, key)
 		if field.Description == "" {
@@ -432,11 +474,15 @@ func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 			return &Node{Type: "object", Additional: true}, nil
 		}
 		values, err := g.schemaFor(t.Value)
-		return &Node{Type: "object", Additional: values}, err
+		if err != nil {
+			return nil, err
+		}
+		values.acceptBooleans()
+		return &Node{Type: "object", Additional: values}, nil
 	case *ast.Ident:
 		switch t.Name {
 		case "string":
-			return &Node{Type: "string"}, nil
+			return &Node{Type: "string", alsoTypes: []string{"number"}}, nil
 		case "bool":
 			return &Node{Type: "boolean", Examples: []any{false}}, nil
 		case "int":
