@@ -35,12 +35,8 @@ func (d *document) noteControlCharacter(field, value string) {
 // checkControlCharacters refuses the fields with control characters that no other check has refused. The message does
 // not quote the value, which may be a secret.
 func (v *validation) checkControlCharacters() {
-	refused := map[string]bool{}
-	for _, p := range v.problems {
-		refused[p.Field] = true
-	}
 	for _, field := range slices.Sorted(maps.Keys(v.controls)) {
-		if !refused[field] {
+		if !v.rejected[field] {
 			v.reject(field, "a string without line breaks, tabs or other control characters",
 				"it contains the control character %q", v.controls[field])
 		}

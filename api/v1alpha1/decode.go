@@ -25,23 +25,19 @@ type document struct {
 	controls map[string]rune
 	// booleans lists the string fields that are set to true or false without quotes.
 	booleans []string
-	nodes    int  // YAML nodes visited, with aliases expanded
-	values   int  // values visited in free-form fields
-	tooLarge bool // nodes exceeded maxNodes
-	notYAML  bool
+	// rejected has the fields with a problem, and faulty also has their ancestors.
+	rejected, faulty map[string]bool
+	nodes            int  // YAML nodes visited, with aliases and ranges expanded
+	bytes            int  // length of the text in those nodes
+	values           int  // values visited in free-form fields
+	stopped          bool // decoding ended early at a limit
+	notYAML          bool
 }
 
-// visit counts a YAML node, and reports whether the file is still within maxNodes.
-func (d *document) visit() bool {
-	if d.nodes++; d.nodes > maxNodes && !d.tooLarge {
-		d.tooLarge = true
-		d.reject("", "", "the file is too large when its YAML aliases are expanded")
-	}
-	return !d.tooLarge
+func newDocument(file string) *document {
+	return &document{file: file, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{},
+		rejected: map[string]bool{}, faulty: map[string]bool{}}
 }
-
-// maxNodes limits alias expansion, which could otherwise make a small file huge.
-const maxNodes = 1_000_000
 
 // maxMerges limits the nesting of merge keys (<<), which can be recursive.
 const maxMerges = 8
@@ -54,6 +50,10 @@ func (d *document) reject(field, want, wrong string, a ...any) {
 		wrong += ": it contains " + name
 	}
 	d.problems = append(d.problems, d.problem(field, want, wrong))
+	d.rejected[field] = true
+	for at := field; !d.faulty[at]; at = parent(at) {
+		d.faulty[at] = true
+	}
 }
 
 // warn records a warning about a field. Warnings do not make the file invalid.
@@ -66,7 +66,8 @@ func (d *document) problem(field, want, wrong string) Problem {
 	at := field
 	for {
 		if p, ok := d.positions[at]; ok {
-			return Problem{File: d.file, Line: p.line, Column: p.column, Field: field, Wrong: wrong, Want: want}
+			return Problem{File: d.file, Line: p.line, Column: p.column, Field: shorten(field), Wrong: shorten(wrong),
+				Want: want}
 		}
 		at = parent(at)
 	}
@@ -87,7 +88,7 @@ func join(field, key string) string {
 // decode decodes a YAML node into v, whose type is declared in this package, and records type mismatches.
 func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	d.positions[field] = position{n.Line, n.Column}
-	if !d.visit() {
+	if !d.visit(n) {
 		return
 	}
 	if n.Kind == yaml.AliasNode {
@@ -111,6 +112,10 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 			d.reject(field, "a list", "it is %s", kindOf(n))
 			return
 		}
+		if len(n.Content) > maxItems {
+			d.reject(field, fmt.Sprintf("at most %d", maxItems), "the list has %d entries", len(n.Content))
+			return
+		}
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, c := range n.Content {
 			d.decode(c, fmt.Sprintf("%s[%d]", field, i), v.Index(i))
@@ -129,7 +134,7 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 	var merges []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, value := n.Content[i], n.Content[i+1]
-		if !d.visit() {
+		if !d.visit(k) {
 			return keys, values
 		}
 		switch {
@@ -154,6 +159,9 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 			list = m.Content
 		}
 		for _, from := range list {
+			if !d.visit(from) {
+				return keys, values
+			}
 			if from.Kind == yaml.AliasNode {
 				from = from.Alias
 			}
@@ -191,6 +199,9 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 	fields := fieldsOf(v.Type())
 	keys, values := d.pairs(n, field, 0)
 	for _, k := range keys {
+		if d.exhausted() {
+			return
+		}
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
@@ -249,6 +260,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
+		d.countRange(n.Value)
 		v.SetString(n.Value)
 	case reflect.Bool:
 		var b bool

@@ -20,7 +20,7 @@ const (
 // nil if it is unknown.
 func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any {
 	d.positions[field] = position{n.Line, n.Column}
-	if !d.visit() || !d.visitAny(field, depth) {
+	if !d.visit(n) || !d.visitAny(field, depth) {
 		return nil
 	}
 	switch n.Kind {

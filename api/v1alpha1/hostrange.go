@@ -10,6 +10,9 @@ import (
 // maxRange is the maximum number of hosts in a range.
 const maxRange = 10_000
 
+// maxRangeLength is the maximum length of a range as it is written. It fits the longest DNS name and two numbers.
+const maxRangeLength = 300
+
 var (
 	rangeInBrackets = lazyRegexp(`^([^\[\]]*)\[([0-9]+)-([0-9]+)\]([^\[\]]*)$`)
 	rangeOfIPs      = lazyRegexp(`^([0-9a-fA-F.:]+)-([0-9a-fA-F.:]+)$`)
@@ -30,6 +33,8 @@ func expand(s string) ([]string, error) {
 	switch {
 	case err1 != nil || err2 != nil || len(m[2]) > 9:
 		return nil, fmt.Errorf("the numbers in %q are too large", s)
+	case len(s) > maxRangeLength:
+		return nil, fmt.Errorf("the range has %d characters, which is too long for a name or an address", len(s))
 	case to < from:
 		return nil, fmt.Errorf("the range %q ends before it begins", s)
 	case to-from >= maxRange:

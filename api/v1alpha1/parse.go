@@ -20,7 +20,10 @@ func Parse(name string, content []byte) (*Cluster, error) {
 
 // ParseWithWarnings is like Parse, but also returns warnings, such as for settings that have no effect.
 func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
-	d := &document{file: name, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{}}
+	d := newDocument(name)
+	if !d.checkSize(content) {
+		return nil, nil, InvalidError{d.problems}
+	}
 	c := &Cluster{}
 	v := validation{document: d}
 	if root := d.read(content); root != nil {
@@ -28,15 +31,18 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 		if versionForm().MatchString("v" + c.KubernetesVersion) {
 			c.KubernetesVersion = "v" + c.KubernetesVersion
 		}
-		v.check(c)
+		if !d.stopped {
+			v.check(c)
+		}
 	}
 	d.blame(typos(name, content))
+	warnings := firstProblems(d.warnings, "warnings")
 	if len(d.problems) > 0 {
-		return nil, sortProblems(d.warnings), InvalidError{sortProblems(d.problems)}
+		return nil, warnings, InvalidError{firstProblems(d.problems, "errors")}
 	}
 	c.Hosts = v.hosts
 	c.setDefaults()
-	return c, sortProblems(d.warnings), nil
+	return c, warnings, nil
 }
 
 // yamlLine matches the line number and message in an error from the YAML library.

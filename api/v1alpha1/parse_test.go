@@ -147,7 +147,7 @@ func TestDependentDefaults(t *testing.T) {
 // Free-form fields decode to JSON-compatible values.
 func TestAnyValues(t *testing.T) {
 	// Decode without validating, because these are not real kubelet fields.
-	d := &document{file: "cluster.yaml", positions: map[string]position{"": {1, 1}}, empty: map[string]bool{}}
+	d := newDocument("cluster.yaml")
 	c := &Cluster{}
 	d.decode(d.read([]byte(small+`kubelet:
   config:
@@ -355,7 +355,7 @@ func TestLargeFiles(t *testing.T) {
 			strings.Repeat("    - *a\n", 1200), "too large"},
 		{strings.Replace(small, "hosts:\n",
 			"hosts:\n- &w {name: \"w[1-10000]\", address: \"w[1-10000]\", roles: [worker]}\n"+strings.Repeat("- *w\n",
-				60), 1), "at most 10000"},
+				10), 1), "at most 10000"},
 	} {
 		if _, err := Parse("cluster.yaml", []byte(c.content)); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("got %.200v, want %q", err, c.says)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Problem is an error or warning about a cluster file.
@@ -26,7 +27,12 @@ func (p Problem) String() string {
 	if p.Want != "" {
 		s += "; expected " + p.Want
 	}
-	return s
+	return strings.Map(func(r rune) rune { // keys and values from the file must not control the terminal
+		if unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, s)
 }
 
 // InvalidError lists all problems in a cluster file, in line order.

@@ -21,6 +21,9 @@ func syntaxOf(lines []string) []string {
 		}
 		syntax[i], quote = withoutText(line, quote)
 		block = -1
+		if !strings.ContainsAny(syntax[i], "|>") {
+			continue
+		}
 		if m := blockHeader().FindStringSubmatch(syntax[i]); m != nil {
 			block = len(m[1] + m[2])
 		}

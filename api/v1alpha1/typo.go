@@ -63,7 +63,10 @@ func typoIn(line, syntax string, depth int) typo {
 		t.legal = true
 		return t
 	}
-	for _, at := range bareRange().FindAllStringIndex(syntax, -1) {
+	if !strings.Contains(syntax, "[") {
+		return typo{}
+	}
+	for _, at := range bareRange().FindAllStringIndex(syntax, 100) { // each match rescans the line
 		if before := syntax[:at[0]]; depth+bracketBalance(before) > 0 {
 			return behind(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
 		}

@@ -56,10 +56,7 @@ func itemType(of any) any {
 // component would not start. A field that no supported Kubernetes version has is only a warning, because Kubernetes
 // ignores it. All supported versions are considered, because the file need not specify one.
 func (v *validation) checkUpstream(field string, config map[string]any) {
-	c := typeCheck{validation: v, reported: map[string]bool{}}
-	for _, p := range v.problems {
-		c.reported[p.Field] = true
-	}
+	c := typeCheck{validation: v, reported: maps.Clone(v.rejected)}
 	c.check(field, config, upstreamTypes()[upstreamKinds[field]])
 }
 

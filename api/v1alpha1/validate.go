@@ -82,7 +82,7 @@ func (v *validation) wrongOrMissing(field, value, want string) {
 		v.reject(field, want, "%q is invalid", maskSecret(field, value))
 	case v.positions[field] == (position{}):
 		v.reject(field, want, "it is missing")
-	case !slices.ContainsFunc(v.problems, func(p Problem) bool { return p.Field == field }):
+	case !v.rejected[field]:
 		v.reject(field, want, "it is empty")
 	}
 }
@@ -115,8 +115,7 @@ func oneOfWords(names []string) string {
 }
 
 func (v *validation) between(field string, n, low, high int) {
-	if v.isSet(field) && (n < low || n > high) &&
-		!slices.ContainsFunc(v.problems, func(p Problem) bool { return p.Field == field }) {
+	if v.isSet(field) && (n < low || n > high) && !v.rejected[field] {
 		v.reject(field, fmt.Sprintf("%d to %d", low, high), "%d is invalid", n)
 	}
 }
@@ -134,6 +133,10 @@ func (v *validation) checkBastion(field, value string) {
 		return
 	}
 	all := strings.Split(value, ",")
+	if len(all) > maxBastions {
+		v.reject(field, fmt.Sprintf("at most %d", maxBastions), "it has %d bastions", len(all))
+		return
+	}
 	for i, b := range all {
 		m := bastionForm().FindStringSubmatch(b)
 		if m == nil {

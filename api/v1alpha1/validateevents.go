@@ -39,6 +39,9 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 	var named []string
 	for i, name := range hosts {
 		at := fmt.Sprintf("%s[%d]", field, i)
+		if len(named) > maxRange {
+			break
+		}
 		list, err := expand(name)
 		if err != nil {
 			v.reject(at, "the name of a host, or a range", "%v", err)

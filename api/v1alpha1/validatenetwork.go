@@ -261,10 +261,7 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 
 // hasProblem reports whether a problem has been recorded for a field or for any field nested in it.
 func (v *validation) hasProblem(field string) bool {
-	return slices.ContainsFunc(v.problems, func(p Problem) bool {
-		rest, ok := strings.CutPrefix(p.Field, field)
-		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
-	})
+	return v.faulty[field]
 }
 
 // family returns "IPv4" or "IPv6".

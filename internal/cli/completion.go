@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
@@ -90,7 +90,7 @@ func hostChoices(c *cobra.Command) []string {
 	if f := c.Flag("file"); f != nil && f.Value.String() != "" {
 		name = f.Value.String()
 	}
-	content, err := os.ReadFile(name)
+	content, err := limited.ReadFile(name, v1alpha1.MaxFileSize)
 	if err != nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ set there.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
-			if content, err := readFile(c, file); err == nil {
+			if content, err := readClusterFile(c, file, v1alpha1.MaxFileSize); err == nil {
 				s.file, _ = clusterfile.Values(content) // reporting errors is left to "kubewright validate"
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)

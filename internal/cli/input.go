@@ -2,14 +2,16 @@ package cli
 
 import (
 	"errors"
-	"io"
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // clusterFile is the default name of the cluster file.
@@ -30,8 +32,12 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	if len(args) > 0 {
 		in.name = args[0]
 	}
+	limit := limited.Size(v1alpha1.MaxFileSize)
+	if plans {
+		limit = maxSavedPlan
+	}
 	var err error
-	if in.content, err = readFile(c, in.name); err != nil {
+	if in.content, err = readClusterFile(c, in.name, limit); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
 			return in, cmdline.Usagef("%s not found in the current directory; "+
 				"specify a cluster file, or create one with \"kubewright init\"",
@@ -56,10 +62,19 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	return in, nil
 }
 
-// readFile reads a file, or standard input for -.
-func readFile(c *cobra.Command, name string) ([]byte, error) {
+// maxSavedPlan is the size limit of a saved plan, which holds its cluster file in base64.
+const maxSavedPlan = v1alpha1.MaxFileSize/3*4 + limited.MiB
+
+// readClusterFile reads a cluster file or a saved plan, or standard input for -. It stops at the limit.
+func readClusterFile(c *cobra.Command, name string, limit limited.Size) (content []byte, err error) {
 	if name == "-" {
-		return io.ReadAll(c.InOrStdin())
+		content, err = limited.ReadAll(c.InOrStdin(), limit)
+	} else {
+		content, err = limited.ReadFile(name, limit)
 	}
-	return os.ReadFile(name)
+	if errors.As(err, &limited.TooLargeError{}) {
+		return nil, fmt.Errorf("%s is larger than %s, the limit for a cluster file; check that it is the right file",
+			name, limited.Size(v1alpha1.MaxFileSize))
+	}
+	return content, err
 }
