@@ -25,6 +25,8 @@ type document struct {
 	controls map[string]rune
 	// booleans lists the string fields that are set to true or false without quotes.
 	booleans []string
+	// references lists the fields that name a file or an environment variable on the workstation.
+	references []reference
 	// rejected has the fields with a problem, and faulty also has their ancestors.
 	rejected, faulty map[string]bool
 	nodes            int  // YAML nodes visited, with aliases and ranges expanded
@@ -205,16 +207,13 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-			want := equivalentField(k.Value)
-			if _, here := fields[want]; !here {
-				want = "one of " + strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
-			}
-			d.reject(join(field, k.Value), want, "unknown field")
+			d.reject(join(field, k.Value), fieldHint(k.Value, fields), "unknown field")
 			continue
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
 		if v.Field(index).Kind() == reflect.String {
 			d.noteBoolean(join(field, k.Value), values[k.Value])
+			d.noteReference(join(field, k.Value), v.Field(index).String())
 		}
 	}
 }

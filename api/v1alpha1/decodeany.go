@@ -16,8 +16,8 @@ const (
 )
 
 // decodeAny decodes a node into a JSON-compatible value: a string, bool, int64, float64, slice or map. It returns nil
-// for null. It also returns nil for an unsupported value, and records a problem. of is the upstream type of the value, or
-// nil if it is unknown.
+// for null. It also returns nil for an unsupported value, and records a problem. of is the upstream type of the value,
+// or nil if it is unknown.
 func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit(n) || !d.visitAny(field, depth) {

@@ -36,23 +36,3 @@ func (d *document) foreign(root *yaml.Node) bool {
 	}
 	return key != nil
 }
-
-// equivalentField returns the cluster file field that corresponds to a name from Kubernetes or another installer, or ""
-// if there is none.
-func equivalentField(name string) string {
-	switch strings.ToLower(name) {
-	case "podcidr", "podcidrs", "podsubnet", "clustercidr":
-		return "podRanges"
-	case "servicecidr", "servicecidrs", "servicesubnet":
-		return "serviceRanges"
-	case "nodecidrmasksize":
-		return "nodeMask"
-	case "cavalidity", "cacertificatevalidityperiod":
-		return "authorityValidity"
-	case "certsans":
-		return "extraSANs"
-	case "keypath":
-		return "key"
-	}
-	return ""
-}

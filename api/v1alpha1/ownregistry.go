@@ -78,7 +78,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	c.Hosts = v.hosts
 	c.setKubernetesDefaults()
 	if !c.HasRegistry() {
-		if (len(c.Registry.Users) > 0 || c.Registry.Address != "") && !v.hasProblem("hosts") {
+		if (len(c.Registry.Users) > 0 || c.Registry.Address != "") && !v.hostsIncomplete {
 			v.reject("registry", "a host with that role; configure external registries in registries",
 				"no host has the role %s", RegistryRole)
 		}
@@ -129,7 +129,7 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 		v.reject(field, want, "%s is an IPv6 address, which some runtimes do not accept in image names", address)
 	case !dnsName().MatchString(address) || !isAddressOrName(address) || !strings.Contains(address, ".") ||
 		ip.IsLoopback() || ip.IsUnspecified():
-		v.wrongOrMissing(field, withoutSecrets(address), want)
+		v.wrongOrMissing(field, withoutSecrets(address), cmp.Or(addressHint(address, "registry.port"), want))
 	}
 }
 

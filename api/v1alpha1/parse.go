@@ -20,6 +20,12 @@ func Parse(name string, content []byte) (*Cluster, error) {
 
 // ParseWithWarnings is like Parse, but also returns warnings, such as for settings that have no effect.
 func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
+	return ParseOn(nil, name, content)
+}
+
+// ParseOn is like ParseWithWarnings, but also warns about the files and environment variables that the cluster file
+// names and the workstation lacks. A nil workstation is not checked.
+func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
 	d := newDocument(name)
 	if !d.checkSize(content) {
 		return nil, nil, InvalidError{d.problems}
@@ -33,6 +39,7 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 		}
 		if !d.stopped {
 			v.check(c)
+			v.warnAboutReferences(w)
 		}
 	}
 	d.blame(typos(name, content))

@@ -93,9 +93,14 @@ func (d *document) blame(found []typo) {
 		hurt[p.Line] = true
 	}
 	if slices.ContainsFunc(found, func(t typo) bool { return d.notYAML || hurt[t.Line] }) {
-		// A character that YAML allows cannot explain a syntax error on a distant line, so keep such errors.
+		// A character that YAML allows cannot explain a syntax error on a distant line, or a wrong value in another
+		// section, so keep such errors.
+		affected := affectedSections(d.problems, found)
 		others := slices.DeleteFunc(d.problems, func(p Problem) bool {
-			return !d.notYAML || slices.ContainsFunc(found, func(t typo) bool {
+			if !d.notYAML {
+				return affected[section(p.Field)] || !d.isSet(p.Field)
+			}
+			return slices.ContainsFunc(found, func(t typo) bool {
 				return !t.legal || p.Line >= t.Line-1 && p.Line <= t.Line+1
 			})
 		})
@@ -106,6 +111,29 @@ func (d *document) blame(found []typo) {
 		p.Want += ", or quotes around the value if it is intended"
 		d.warnings = append(d.warnings, p)
 	}
+}
+
+// affectedSections returns the top-level fields that have a problem in a line with a typo.
+func affectedSections(problems []Problem, found []typo) map[string]bool {
+	lines := map[int]bool{}
+	for _, t := range found {
+		lines[t.Line] = true
+	}
+	sections := map[string]bool{}
+	for _, p := range problems {
+		if lines[p.Line] {
+			sections[section(p.Field)] = true
+		}
+	}
+	return sections
+}
+
+// section returns the top-level field of a path.
+func section(field string) string {
+	if i := strings.IndexAny(field, ".["); i >= 0 {
+		return field[:i]
+	}
+	return field
 }
 
 // summarized reports each kind of typo once, at its first line, because an editor often makes the same mistake on every

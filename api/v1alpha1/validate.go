@@ -24,6 +24,9 @@ type validation struct {
 	expanded int      // number of hosts so far, including invalid ones
 	// eventsColocated is true if any host runs members of both etcd clusters.
 	eventsColocated bool
+	// hostsIncomplete is true if the names or roles of some hosts are unknown because of an error. Checks that look
+	// for a host are then skipped, because they would report a consequence of that error.
+	hostsIncomplete bool
 }
 
 // Patterns for names. The Kubernetes ones follow apimachinery's util/validation.
@@ -66,12 +69,14 @@ func (v *validation) check(c *Cluster) {
 	v.warnAboutAPINames(c)
 	v.checkControlCharacters()
 	v.checkBooleans()
+	v.warnAboutPreparation(c.HostPreparation)
+	v.warnAboutMirrors(c)
 }
 
 // isSet reports whether the file sets a value for a field.
-func (v *validation) isSet(field string) bool {
-	_, ok := v.positions[field]
-	return ok && !v.empty[field]
+func (d *document) isSet(field string) bool {
+	_, ok := d.positions[field]
+	return ok && !d.empty[field]
 }
 
 // wrongOrMissing records that a field is invalid, missing or empty. It adds nothing for a field that already failed to
@@ -156,6 +161,7 @@ func (v *validation) checkBastion(field, value string) {
 func (v *validation) checkHosts(c *Cluster) {
 	if len(c.Hosts) == 0 {
 		v.wrongOrMissing("hosts", "", "at least one host")
+		v.hostsIncomplete = true
 		return
 	}
 	names, addresses := map[string]string{}, map[string]string{}
@@ -183,8 +189,9 @@ func (v *validation) checkHosts(c *Cluster) {
 			}
 			v.hosts, v.fields = append(v.hosts, one), append(v.fields, field)
 		}
+		v.hostsIncomplete = v.hostsIncomplete || v.hasProblem(field+".name") || v.hasProblem(field+".roles")
 	}
-	v.checkMembers(c, roles)
+	v.checkMembers(c)
 	v.checkStandalone(c, roles)
 }
 
@@ -205,34 +212,6 @@ func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 				return
 			}
 		}
-	}
-}
-
-// checkMembers validates the number of control plane hosts and etcd members.
-func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
-	if len(v.hosts) == 0 || slices.ContainsFunc(v.problems,
-		func(p Problem) bool { return strings.HasPrefix(p.Field, "hosts") }) {
-		return
-	}
-	if roles[ControlPlane] == 0 {
-		v.reject("hosts", "three for high availability, or one", "no host has the role %s", ControlPlane)
-		return
-	}
-	if c.Etcd.External.Wanted() {
-		return // any number of control plane hosts is valid
-	}
-	of := Etcd
-	if roles[Etcd] == 0 {
-		of = ControlPlane
-	}
-	members := len(EtcdHosts(v.hosts, expandAll(c.Etcd.Events.Hosts)))
-	switch {
-	case members > 7:
-		v.reject("hosts", "1, 3, 5 or 7", "%d hosts have the role %s, and that many members make etcd slow", members, of)
-	case members%2 == 0:
-		v.reject("hosts", "1, 3, 5 or 7",
-			"%d hosts have the role %s, and an even number of etcd members tolerates no more failures than one member fewer",
-			members, of)
 	}
 }
 
@@ -265,7 +244,11 @@ func (v *validation) checkRoles(field string, roles []Role) {
 		if r == "" {
 			v.wrongOrMissing(at, "", oneOfWords(roleNames()))
 		}
-		oneOf(v, at, r, Roles...)
+		if meant := intendedRole(r); meant != "" && meant != r {
+			v.reject(at, string(meant), "%q is invalid", r)
+		} else {
+			oneOf(v, at, r, Roles...)
+		}
 		if slices.Contains(roles[:i], r) {
 			v.reject(at, "", "%s is given twice", r)
 		}
@@ -375,7 +358,7 @@ func (v *validation) expandAddressField(field, value string) []string {
 		}
 		// Do not accept an invalid IP address, such as 10.0.0.256, as a DNS name.
 		if len(one) > 253 || !hostAlias().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
-			v.reject(field, want, "%q is invalid", one)
+			v.reject(field, cmp.Or(hostAddressHint(field, one), want), "%q is invalid", one)
 			return nil
 		}
 	}

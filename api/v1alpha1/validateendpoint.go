@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -21,6 +22,9 @@ func (v *validation) checkEndpoint(c *Cluster) {
 					"this field does not apply to kind local, where each worker has its own load balancer")
 			}
 		}
+		if hint := addressHint(e.Address, endpointPortField(e)); hint != "" {
+			v.reject("endpoint.address", hint, "%q is invalid", withoutSecrets(e.Address))
+		}
 	case ExternalEndpoint:
 		v.checkEndpointAddress(c)
 		if e.Port != c.APIServer.Port && !e.Local && !v.hasProblem("endpoint.port") && !v.hasProblem("apiServer.port") {
@@ -37,6 +41,14 @@ func (v *validation) checkEndpoint(c *Cluster) {
 	if e.Kind != KeepalivedEndpoint {
 		v.checkNoKeepalived(e)
 	}
+}
+
+// endpointPortField returns the field that sets the port of the endpoint's address.
+func endpointPortField(e Endpoint) string {
+	if e.Kind == KeepalivedEndpoint {
+		return "apiServer.port"
+	}
+	return "endpoint.port"
 }
 
 // checkNoKeepalived rejects keepalived options and loadbalancer hosts for endpoint kinds that do not use them.
@@ -77,7 +89,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		}
 	}
 	switch {
-	case len(v.hosts) == 0 || v.hasProblem("hosts") || v.hasProblem(field+".role"):
+	case len(v.hosts) == 0 || v.hostsIncomplete || v.hasProblem(field+".role"):
 	case len(vrrpHosts) == 0:
 		v.reject(field+".role", "hosts with that role, or the role "+string(ControlPlane), "no host has the role %s",
 			k.Role)
@@ -94,7 +106,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		if p := k.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
 			v.reject(at, "1 to 254", "%d is invalid", p)
 		}
-		if !vrrpHosts[name] && !v.hasProblem("hosts") && !v.hasProblem(field+".role") {
+		if !vrrpHosts[name] && !v.hostsIncomplete && !v.hasProblem(field+".role") {
 			v.reject(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
 		}
 	}
@@ -141,7 +153,7 @@ func (v *validation) checkEndpointName(e Endpoint) {
 	case !v.isSet(field) && (v.hasProblem("name") || e.loadBalancerName() != ""):
 	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || last == e.Name ||
 		strings.Trim(last, "0123456789") == "":
-		v.reject(field, want, "%q is invalid", e.Name)
+		v.reject(field, cmp.Or(addressHint(e.Name, "apiServer.port"), want), "%q is invalid", e.Name)
 	case slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == e.Name || h.Address == e.Name }):
 		v.reject(field, "a unique name", "%s is the name or address of a host", e.Name)
 	case e.loadBalancerName() != "" && e.Name != e.loadBalancerName():
@@ -163,6 +175,10 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 	a, err := netip.ParseAddr(e.Address)
 	if e.Address == "" {
 		v.wrongOrMissing(field, "", want)
+		return
+	}
+	if hint := addressHint(e.Address, endpointPortField(e)); hint != "" {
+		v.reject(field, hint, "%q is invalid", withoutSecrets(e.Address))
 		return
 	}
 	if err != nil {

@@ -49,7 +49,7 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 		for _, one := range list {
 			h, is := known[one]
 			switch {
-			case !is && !v.hasProblem("hosts"):
+			case !is && !v.hostsIncomplete:
 				v.reject(at, "the name of a host in this file", "there is no host %q", one)
 			case is && !slices.Contains(h.Roles, ControlPlane) && !slices.Contains(h.Roles, Etcd):
 				v.reject(at, "hosts with the role control-plane or etcd", "%s has neither of these roles", one)
@@ -62,7 +62,7 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 			}
 		}
 	}
-	if v.hasProblem(field) || v.hasProblem("hosts") {
+	if v.hasProblem(field) {
 		return named
 	}
 	switch n := len(named); {

@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -85,6 +86,11 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 			v.reject(at, "one line", "the value has control characters")
 		}
 		v.rejectManaged(at, name, own)
+		for _, entry := range strings.Split(args[name], ",") {
+			if consequence := extraargs.Lookup(name).Off[strings.TrimSpace(entry)]; consequence != "" {
+				v.warn(at, "", fmt.Sprintf("with %s, %s", strings.TrimSpace(entry), consequence))
+			}
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -37,6 +38,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	c := &whole
 	v.matches("kubernetesVersion", c.KubernetesVersion, versionForm, "a version such as v1.37.1")
 	v.checkNumbers(stated)
+	c.removeRedundantSettings()
 	v.checkEndpoint(c)
 	v.checkNetwork(c)
 	v.checkEtcd(c)
@@ -60,6 +62,10 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkNodeLocalDNS(c)
 	v.checkMonitoring(c)
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
+	v.warnAboutVersion(c.KubernetesVersion)
+	v.warnAboutNetwork(c)
+	v.warnAboutNodePorts(c)
+	v.warnAboutKubelet(c.Kubelet)
 }
 
 // checkNumbers validates numeric fields before defaults are applied, so that an explicit 0 is rejected rather than
@@ -99,8 +105,8 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.duration("etcd.compactionRetention", e.CompactionRetention, time.Minute, maxValidity)
 	case "revision":
 		if n, err := strconv.ParseUint(e.CompactionRetention, 10, 31); err != nil || n < 1 {
-			v.reject("etcd.compactionRetention", "the number of revisions to keep", "%q is not a valid number of revisions",
-				e.CompactionRetention)
+			v.reject("etcd.compactionRetention", "the number of revisions to keep",
+				"%q is not a valid number of revisions", e.CompactionRetention)
 		}
 	}
 	if v.isSet("etcd.dataDir") {
@@ -235,7 +241,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 		case s == "":
 			v.wrongOrMissing(at, s, want)
 		case len(s) > 253 || !isAddressOrName(name) || wildcard && err == nil || strings.Contains(s, "%"):
-			v.reject(at, want, "%q is invalid", s)
+			v.reject(at, cmp.Or(addressHint(s, ""), want), "%q is invalid", s)
 		}
 	}
 	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, extraargs.APIServer)

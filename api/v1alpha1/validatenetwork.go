@@ -118,7 +118,7 @@ func (v *validation) checkRouted(n Network) {
 		case err != nil:
 			v.reject(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.reject(at, p.Masked().String(), "%s has host bits set", r)
+			v.rejectHostBits(at, p)
 		case !slices.ContainsFunc(n.PodRanges, func(s string) bool {
 			pods, err := netip.ParsePrefix(s)
 			return err != nil || pods.Addr().Is4() == p.Addr().Is4()
@@ -143,7 +143,7 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 		case err != nil:
 			v.reject(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.reject(at, p.Masked().String(), "%s has host bits set", r)
+			v.rejectHostBits(at, p)
 		case slices.ContainsFunc(specialRanges, p.Overlaps):
 			v.reject(at, want, "%s includes special-purpose addresses, such as loopback or multicast", r)
 		case slices.ContainsFunc(ranges[:i],
@@ -229,7 +229,8 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 	done := map[string]bool{}
 	for i, h := range v.hosts {
 		field := v.fields[i]
-		if done[field] || !c.isNode(h) && !slices.Contains(h.Roles, ControlPlane) || v.hasProblem(field) {
+		if done[field] || !c.isNode(h) && !slices.Contains(h.Roles, ControlPlane) ||
+			v.hasProblem(field+".address") || v.hasProblem(field+".internalAddresses") {
 			continue
 		}
 		done[field] = true

@@ -10,8 +10,8 @@ endpoint: {kind: local}
 apiServer:
   extraSANs: [k8s.example.com]
 kubelet:
-  kubeReserved: {cpu: "1", memory: 2Gi, ephemeral-storage: 1Gi}
-  systemReserved: {cpu: "1", memory: 1Gi, ephemeral-storage: 1Gi}
+  kubeReserved: {cpu: 1, memory: 2Gi, ephemeral-storage: 1Gi}
+  systemReserved: {cpu: 1, memory: 1Gi, ephemeral-storage: 1Gi}
   evictionHard: {memory.available: 500Mi, nodefs.available: 10%}
   enforceNodeAllocatable: [pods]    # add kube-reserved and system-reserved to limit those services, too
 backup:

@@ -143,7 +143,7 @@ func exampleFile(t *testing.T) string {
 	return ""
 }
 
-// Every complete cluster file in the manual is valid.
+// Every complete cluster file in the manual is valid, and causes no warning.
 func TestExamplesOfPages(t *testing.T) {
 	examples := 0
 	for _, p := range pages(t) {
@@ -152,8 +152,9 @@ func TestExamplesOfPages(t *testing.T) {
 				continue
 			}
 			examples++
-			if _, err := v1alpha1.Parse(p.path, []byte(c.text)); err != nil {
-				t.Errorf("%s, line %d: %v", p.path, c.line, err)
+			_, warnings, err := v1alpha1.ParseWithWarnings(p.path, []byte(c.text))
+			if err != nil || len(warnings) > 0 {
+				t.Errorf("%s, line %d: %v, warnings %v", p.path, c.line, err, warnings)
 			}
 		}
 	}

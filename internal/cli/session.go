@@ -59,7 +59,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if in.saved != nil {
 		name = in.saved.File
 	}
-	spec, warnings, err := v1alpha1.ParseWithWarnings(name, in.content)
+	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
 	if f.store != "" { // Only commands that compute a plan print warnings about the cluster file.
 		warn(c, warnings)
 	}

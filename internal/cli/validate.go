@@ -20,8 +20,8 @@ func newValidate() *cobra.Command {
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
 		Long: `Validates the cluster file (default cluster.yaml) and reports all errors at once, each with its line,
-column, reason and expected value. It also warns about settings that have no effect. It connects to no host. Exits
-with 2 if there are errors.
+column, reason and expected value. It also warns about missing files, and about settings that have no effect or are
+probably mistakes. It connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
 
 With --print, it prints the file with defaults filled in and ranges expanded to one entry for each host. With
 --output json, that result is in the field "cluster".`,
@@ -36,7 +36,7 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			if err != nil {
 				return err
 			}
-			cluster, warnings, err := v1alpha1.ParseWithWarnings(in.name, in.content)
+			cluster, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
 			var invalid v1alpha1.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
 				return err

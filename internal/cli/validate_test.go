@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -83,5 +85,28 @@ func TestNoClusterFile(t *testing.T) {
 			!strings.Contains(err.Error(), "cluster.yaml not found in the current directory") {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
+	}
+}
+
+// Files are looked up next to the cluster file, and the output of "kubewright init" causes no warning.
+func TestValidateWarnsAboutMissingFiles(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if out, err := runCLI("init", "192.0.2.11", "192.0.2.12"); err != nil {
+		t.Fatal(out, err)
+	}
+	t.Chdir(t.TempDir())
+	file := filepath.Join(dir, clusterFile)
+	if out, err := runCLI("validate", file); err != nil || strings.Contains(out, "Warning") {
+		t.Errorf("a new file: %s%v", out, err)
+	}
+	content, err := os.ReadFile(file)
+	content = append(content, "files: [{source: cluster.yaml, path: /a}, {source: absent, path: /b}]\n"...)
+	if err := errors.Join(err, os.WriteFile(file, content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := runCLI("validate", file); err != nil || strings.Count(out, "Warning: ") != 1 ||
+		!strings.Contains(out, `files[1].source: the file "absent" does not exist`) {
+		t.Errorf("a missing file: %s%v", out, err)
 	}
 }

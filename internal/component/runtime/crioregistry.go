@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -20,11 +20,6 @@ const (
 	// crioCAsDir is hard-coded in CRI-O, which reads it and the credentials for each pull.
 	crioCAsDir = "/etc/containers/certs.d"
 )
-
-// imagePrefix matches a valid prefix of an image name: a host with a dot or a port, and optionally the start of a
-// repository path.
-var imagePrefix = regexp.MustCompile(`^(localhost|[a-zA-Z0-9-]+[.:][a-zA-Z0-9.:-]+)` +
-	`(/[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*)*$`)
 
 // crioMirror is a mirror in CRI-O's terms, which identifies it by an image name prefix instead of a URL.
 type crioMirror struct {
@@ -40,12 +35,10 @@ func crioMirrors(r cluster.Registry) (mirrors []crioMirror, unusable []string) {
 		if err != nil || slices.Contains(r.Mirrors[:n], address) {
 			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
-		project, ofAPI := strings.CutPrefix(u.Path+"/", "/v2/")
-		m := crioMirror{u.Host, strings.TrimRight(u.Host+"/"+project, "/"), u.Scheme == "http"}
-		if !ofAPI && m.location != m.host || !imagePrefix.MatchString(m.location) {
-			unusable = append(unusable, address)
+		if location, usable := v1alpha1.CRIOMirrorLocation(u); usable {
+			mirrors = append(mirrors, crioMirror{u.Host, location, u.Scheme == "http"})
 		} else {
-			mirrors = append(mirrors, m)
+			unusable = append(unusable, address)
 		}
 	}
 	return mirrors, unusable

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -17,11 +17,10 @@ const (
 	dockerCAsDir = "/etc/docker/certs.d"
 )
 
-// dockerMirror returns the host of a mirror and whether Docker can use it. Docker supports mirrors only for Docker Hub,
-// and always appends /v2/ to their paths.
+// dockerMirror returns the host of a mirror and whether Docker can use it.
 func dockerMirror(of cluster.Registry, mirror string) (host string, usable bool) {
 	u, err := url.Parse(mirror)
-	if err != nil || of.Host != dockerHub || strings.HasPrefix(u.Path, "/v2/") {
+	if err != nil || !v1alpha1.DockerUsesMirror(of.Host, u) {
 		return "", false
 	}
 	return u.Host, true

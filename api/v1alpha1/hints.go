@@ -1,0 +1,138 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// fold removes the differences between spellings of a name, such as podSubnet, pod_subnet and pod-subnet.
+func fold(name string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "-", ""), "_", "")
+}
+
+// fieldHint returns the expected form for an unknown field. siblings are the fields of the object that contains it.
+func fieldHint(name string, siblings map[string]int) string {
+	names := slices.Sorted(maps.Keys(siblings))
+	folded := fold(name)
+	equivalent := equivalentField(folded)
+	for _, sibling := range names {
+		if fold(sibling) == folded || strings.HasSuffix(equivalent, "."+sibling) && !strings.Contains(equivalent, " ") {
+			return sibling
+		}
+	}
+	if equivalent != "" {
+		return equivalent
+	}
+	want := "one of " + strings.Join(names, ", ")
+	if paths := fieldPaths()[folded]; len(paths) > 0 && len(paths) <= 4 {
+		want += "; did you mean " + oneOfWords(paths) + "?"
+	}
+	return want
+}
+
+// equivalentField returns the field or the advice for a folded name from Kubernetes or another installer, or "" if
+// there is none.
+func equivalentField(folded string) string {
+	switch folded {
+	case "podcidr", "podcidrs", "podsubnet", "clustercidr", "podnetworkcidr", "kubepodscidr":
+		return "network.podRanges"
+	case "servicecidr", "servicecidrs", "servicesubnet", "serviceclusteriprange", "kubeservicecidr":
+		return "network.serviceRanges"
+	case "nodecidrmasksize":
+		return "network.nodeMask"
+	case "clusterdomain":
+		return "network.dnsDomain"
+	case "cni", "networkplugin":
+		return "network.plugin"
+	case "networking":
+		return "network"
+	case "cavalidity", "cacertificatevalidityperiod":
+		return "certificates.authorityValidity"
+	case "certificatevalidityperiod":
+		return "certificates.validity"
+	case "certsans", "sans", "tlssan":
+		return "apiServer.extraSANs"
+	case "keypath", "sshkeypath", "privatekeypath":
+		return "ssh.key"
+	case "bindport":
+		return "apiServer.port"
+	case "advertiseaddress", "internaladdress", "privateaddress", "nodeip":
+		return "hosts[].internalAddresses"
+	case "crisocket", "containerruntime", "containermanager":
+		return "runtime.name"
+	case "extravolumes":
+		return "extraMounts, under apiServer, controllerManager or scheduler"
+	case "kubeletextraargs":
+		return "kubelet.config"
+	case "controlplaneendpoint", "vip", "virtualip":
+		return "endpoint.address without the port, and endpoint.kind: external or keepalived"
+	case "imagerepository":
+		return "no such field: the cluster's images come from the bundle. For other images, use registries[].mirrors"
+	case "registrymirrors":
+		return "registries[].mirrors"
+	case "insecureregistries":
+		return "registries[].insecure"
+	}
+	return ""
+}
+
+// fieldPaths maps the folded name of each field to the paths at which it is valid.
+var fieldPaths = sync.OnceValue(func() map[string][]string {
+	paths := map[string][]string{}
+	addFieldPaths(paths, "", reflect.TypeFor[Cluster]())
+	return paths
+})
+
+func addFieldPaths(paths map[string][]string, path string, t reflect.Type) {
+	switch t.Kind() {
+	case reflect.Pointer:
+		addFieldPaths(paths, path, t.Elem())
+	case reflect.Slice:
+		addFieldPaths(paths, path+"[]", t.Elem())
+	case reflect.Struct:
+		fields := fieldsOf(t)
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			paths[fold(name)] = append(paths[fold(name)], join(path, name))
+			addFieldPaths(paths, join(path, name), t.Field(fields[name]).Type)
+		}
+	}
+}
+
+// addressHint returns the expected form of an address that is written with a port or as a URL, and "" for any other
+// value. portField is the field that takes the port, if there is one.
+func addressHint(value, portField string) string {
+	_, rest, isURL := strings.Cut(value, "://")
+	if isURL {
+		value, _, _ = strings.Cut(rest, "/")
+	}
+	host, port, err := net.SplitHostPort(value)
+	if err != nil {
+		host = value
+	} else if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		return ""
+	}
+	switch {
+	case !isAddressOrName(host) || port == "" && !isURL:
+		return ""
+	case port == "" || portField == "":
+		return "only the host, " + host
+	}
+	return fmt.Sprintf("only the host, %s, with the port %s in %s", host, port, portField)
+}
+
+// hostAddressHint is addressHint for the addresses of a host. It also recognizes user@host.
+func hostAddressHint(field, value string) string {
+	if !strings.HasSuffix(field, ".address") {
+		return addressHint(value, "")
+	}
+	if strings.Contains(value, "@") {
+		return "only the host, with the user in ssh.user"
+	}
+	return addressHint(value, "ssh.port")
+}

@@ -1,0 +1,178 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Each text is valid, and causes the given warning in its line, or none.
+func TestWarnings(t *testing.T) {
+	const ports, mirror = "apiServer: {extraArgs: {service-node-port-range: ", ", mirrors: ['https://m.example"
+	for _, c := range [][2]string{
+		{"kubernetesVersion: v1.29.7", "v1.29.7 is not supported"},
+		{"kubernetesVersion: v1.99.0", "v1.99.0 is not supported"},
+		{"kubernetesVersion: v1.37.99", ""},
+		{"kubelet: {config: {containerLogMaxSize: 300m}}", "0.3 bytes, because m means milli; expected 300Mi"},
+		{"kubelet: {config: {containerLogMaxSize: 1g}}", "not a quantity"},
+		{"kubelet: {config: {containerLogMaxSize: 100}}", "only 100 bytes"},
+		{"kubelet: {config: {containerLogMaxSize: 10Ki, readOnlyPort: 0}}", ""},
+		{"kubelet: {config: {evictionSoft: {memory.available: 500m, pid.available: 100}}}", "0.5 bytes"},
+		{"kubelet: {config: {reservedMemory: [{numaNode: 0, limits: {memory: 512m}}]}}", "0.512 bytes"},
+		{"kubelet: {kubeReserved: {memory: 512m, cpu: 500m}}", "expected 512Mi"},
+		{"kubelet: {systemReserved: {cpu: 500, pid: 500}}", "500 is 500 CPUs"},
+		{"kubelet: {evictionHard: {nodefs.available: 10, imagefs.available: 10%}}", "only 10 bytes"},
+		{"kubelet: {config: {readOnlyPort: 10255}}", "without authentication"},
+		{"files: [{source: a, path: /a, mode: 420}]", "0644 if the number is decimal"},
+		{ports + "1-65535}}", "port 22 of sshd"},
+		{ports + "80-443}}", "ports below 1024"},
+		{ports + "3000+4000}}", "port 6443 of API servers"},
+		{ports + "'30000:32767'}}", "not a port range"},
+		{ports + "20000-40000}}", ""},
+		{"apiServer: {extraArgs: {authorization-mode: AlwaysAllow}}", "can do anything"},
+		{"network: {podRanges: [192.160.0.0/12]}", "includes public addresses"},
+		{"network: {serviceRanges: [172.32.0.0/16]}", "includes public addresses"},
+		{"network: {podRanges: [100.64.0.0/10], serviceRanges: [172.16.0.0/12]}", ""},
+		{"network: {plugin: routed, podRanges: [11.0.0.0/16]}", ""},
+		{"kubeProxy: false", "flannel needs kube-proxy"},
+		{"kubeProxy: {disabled: true}\nnetwork: {plugin: calico}", "calico needs kube-proxy"},
+		{"kubeProxy: false\nnetwork: {plugin: none}", ""},
+		{"hostPreparation: {kernelModules: [nf_conntrack, nf_conntrack_ipv4]}", "removed in Linux 4.19"},
+		{"hostPreparation: {sysctls: {fs/may_detach_mounts: 1}}", "RHEL 7"},
+		{"hostPreparation: {sysctls: {net.ipv4.ip_conntrack_max: 65536, net.ipv4.tcp_tw_recycle: ''}}", "Linux 2.6"},
+		{"hostPreparation: {packages: [vim, xfsprogs, jq]}", "bundles do not offer vim, jq;"},
+		{"hostPreparation: {packageManagers: {apt: {packages: [vim]}}}", "bundles do not offer vim;"},
+		{"hostPreparation: {packages: [vim], packageManagers: {apt: {source: host}}}", ""},
+		{"hostPreparation: {packages: [vim], packageManagers: {dnf: {source: host}}}", ""},
+		{"registries: [{host: k8s.io" + mirror + "/google_containers']}]\nruntime: {name: cri-o}", "CRI-O ignores"},
+		{"registries: [{host: k8s.io" + mirror + "/v2/hub']}]\nruntime: {name: cri-o}", ""},
+		{"registries: [{host: k8s.io" + mirror + "']}]\nruntime: {name: docker}", "Docker ignores"},
+		{"registries: [{host: k8s.io" + mirror + "/google_containers']}]", ""},
+	} {
+		_, warnings, err := ParseWithWarnings("f", []byte(small+c[0]))
+		expected := len(warnings) == 1 && warnings[0].Line == 8 && strings.Contains(warnings[0].String(), c[1])
+		if err != nil || c[1] == "" && len(warnings) > 0 || c[1] != "" && !expected {
+			t.Errorf("%s: got %v and warnings %v, want %q", c[0], err, warnings, c[1])
+		}
+	}
+}
+
+// Each text is refused, with all of the given messages at once.
+func TestHints(t *testing.T) {
+	const sixMembers = `- {name: "E[1-6]", address: "10.0.0.[1-6]", roles: [etcd], colour: red}` + "\n"
+	for _, c := range [][]string{
+		{"network: {podRanges: [192.168.0.0/12]}", "public addresses; expected 192.168.0.0/16, or"},
+		{"network: {podRanges: [10.244.1.0/16]}", "expected 10.244.0.0/16"},
+		{"imageRepository: r.example", "come from the bundle"},
+		{"controlPlaneEndpoint: lb.example:6443", "expected endpoint.address"},
+		{"podSubnet: 10.0.0.0/16", "expected network.podRanges"},
+		{"network: {podSubnet: 10.0.0.0/16}", "expected podRanges"},
+		{"kubernetes_version: v1.37.3", "expected kubernetesVersion"},
+		{"sysctls: {}", "did you mean hostPreparation.sysctls?"},
+		{"endpoint: {address: 'lb.example:6443'}", "kind: external", "with the port 6443 in endpoint.port"},
+		{"endpoint: {kind: external, address: 'https://lb.example/'}", "only the host, lb.example"},
+		{"endpoint: {kind: keepalived, address: '10.0.0.9:8443'}", "8443 in apiServer.port"},
+		{"- {name: w, address: '10.0.0.9:2222', roles: [node]}", "2222 in ssh.port", `is invalid; expected worker`},
+		{sixMembers + "- {name: m2, address: 'a b', roles: [master]}", "6 hosts have the role etcd", "etcd.events.hosts",
+			`"E1" is invalid`, "colour: unknown field", `"a b" is invalid`, "expected control-plane"},
+		{"  labels: {'a b': c}\netcd: {events: {hosts: [m9]}}", `"a b" is invalid`, `no host "m9"`},
+		{"runtime: {name: “docker”}\napiServer: {port: 0}", "curly quote", "apiServer.port: 0 is invalid"},
+		{"kubelet: {config: {rotateCertificates: false, maxPods: 111}}", "rotateCertificates: this", "maxPods: this"},
+		{"scheduler: {extraArgs: {leader-elect: false}}", "managed by Kubewright"},
+	} {
+		_, err := Parse("f", []byte(small+c[0]))
+		for _, want := range c[1:] {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: want %q in:\n%v", c[0], want, err)
+			}
+		}
+	}
+}
+
+func TestRedundantSettingsAreRemoved(t *testing.T) {
+	c, warnings, err := ParseWithWarnings("f", []byte(small+`
+kubelet: {maxPods: 50, config: {rotateCertificates: true, serverTLSBootstrap: true, maxPods: 50, podPidsLimit: 9}}
+kubeProxy: {mode: ipvs, config: {mode: ipvs}}
+etcd: {quota: 2Gi, extraArgs: {quota-backend-bytes: 2147483648}}
+scheduler: {extraArgs: {leader-elect: True}}
+`))
+	if err != nil || len(warnings) > 0 {
+		t.Fatal(err, warnings)
+	}
+	if len(c.Kubelet.Config) != 1 || len(c.KubeProxy.Config)+len(c.Etcd.ExtraArgs)+len(c.Scheduler.ExtraArgs) > 0 {
+		t.Errorf("got %v, %v, %v, %v", c.Kubelet.Config, c.KubeProxy.Config, c.Etcd.ExtraArgs, c.Scheduler.ExtraArgs)
+	}
+}
+
+type memoryWorkstation struct{ fstest.MapFS }
+
+func (memoryWorkstation) LookupEnv(name string) (string, bool) { return "", name == "SET" }
+
+func TestMissingFilesAreWarnings(t *testing.T) {
+	w := memoryWorkstation{fstest.MapFS{"present": {}, "folder": {Mode: fs.ModeDir}}}
+	_, warnings, err := ParseOn(w, "f", []byte(small+`  ssh: {key: id}
+  taints: [{key: a, effect: NoSchedule}]
+  labels: {example.ca: a}
+ssh: {key: id}
+registries:
+- {host: a.example, ca: ca.pem, credentials: {username: u, passwordFile: hunter2}}
+- {host: b.example, ca: present, credentials: {username: u, passwordEnv: hunter3}}
+- {host: c.example, credentials: {username: u, passwordEnv: SET}}
+files: [{source: folder, path: /a}]
+audit: {policy: policy.yaml}
+certificates: {authorities: {etcd: {certificate: etcd.crt, key: etcd.key}}}
+`))
+	var got []string
+	for _, w := range warnings {
+		got = append(got, fmt.Sprint(w.Line, " ", w.Field))
+	}
+	want := []string{"8 hosts[0].ssh.key", "13 registries[0].ca", "13 registries[0].credentials.passwordFile",
+		"14 registries[1].credentials.passwordEnv", "16 files[0].source", "17 audit.policy",
+		"18 certificates.authorities.etcd.certificate", "18 certificates.authorities.etcd.key"}
+	if err != nil || !slices.Equal(got, want) || strings.Contains(fmt.Sprint(warnings), "hunter") {
+		t.Errorf("got %v and warnings %v, want %q", err, warnings, want)
+	}
+}
+
+func TestWarningsFollowTheDistribution(t *testing.T) {
+	var debian struct{ Hosts []string }
+	content, err := os.ReadFile("../../distro/debian-12.yaml")
+	if err != nil || yaml.Unmarshal(content, &debian) != nil || !reflect.DeepEqual(debian.Hosts, bundledPackages) {
+		t.Errorf("bundledPackages differs from the bundle's %q (%v)", debian.Hosts, err)
+	}
+	releases, _ := filepath.Glob("../../distro/v1.??.yaml") // the pattern is valid
+	var want []string
+	for minor := oldestMinor; minor <= newestMinor; minor++ {
+		want = append(want, fmt.Sprintf("../../distro/v1.%d.yaml", minor))
+	}
+	if !slices.Equal(releases, want) {
+		t.Errorf("oldestMinor and newestMinor differ from the releases %q", releases)
+	}
+	if text := fmt.Sprintf("Kubernetes 1.%d to 1.%d", oldestMinor, newestMinor); !strings.Contains(string(Schema()), text) {
+		t.Errorf("the description of kubernetesVersion lacks %q", text)
+	}
+}
+
+func TestExamplesCauseNoWarnings(t *testing.T) {
+	files, err := filepath.Glob("../../docs/examples/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no examples: %v", err)
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, warnings, err := ParseWithWarnings(file, content); err != nil || len(warnings) > 0 {
+			t.Errorf("got %v and warnings %v", err, warnings)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// nonPublicRanges are the IPv4 ranges that are not routed on the Internet (RFC 6890) and can hold Pods or Services.
+var nonPublicRanges = []netip.Prefix{
+	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"),
+	netip.MustParsePrefix("192.168.0.0/16"), netip.MustParsePrefix("100.64.0.0/10"),
+	netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("192.0.2.0/24"),
+	netip.MustParsePrefix("198.51.100.0/24"), netip.MustParsePrefix("203.0.113.0/24"),
+}
+
+// includesPublicIPv4 reports whether a CIDR has public IPv4 addresses. Public IPv6 addresses are usual for Pods.
+func includesPublicIPv4(p netip.Prefix) bool {
+	return p.Addr().Is4() && !slices.ContainsFunc(nonPublicRanges,
+		func(r netip.Prefix) bool { return r.Contains(p.Addr()) && r.Bits() <= p.Bits() })
+}
+
+// rejectHostBits refuses a CIDR that does not start at its network address. It suggests that address unless a private
+// CIDR would become a public one.
+func (v *validation) rejectHostBits(field string, p netip.Prefix) {
+	i := slices.IndexFunc(nonPublicRanges, func(r netip.Prefix) bool { return r.Contains(p.Addr()) })
+	if i >= 0 && includesPublicIPv4(p) {
+		v.reject(field, fmt.Sprintf("%s, or another private CIDR", nonPublicRanges[i]),
+			"%s has host bits set, and a /%d there includes public addresses", p, p.Bits())
+		return
+	}
+	v.reject(field, p.Masked().String(), "%s has host bits set", p)
+}
+
+func (v *validation) warnAboutNetwork(c *Cluster) {
+	n := c.Network
+	if *n.Masquerade { // otherwise the network routes the Pod addresses, which the user may own
+		v.warnAboutPublicRanges("network.podRanges", n.PodRanges)
+	}
+	v.warnAboutPublicRanges("network.serviceRanges", n.ServiceRanges)
+	if c.KubeProxy.Disabled && slices.Contains([]Plugin{Flannel, Calico, Routed}, n.Plugin) {
+		v.warn("kubeProxy.disabled", "kube-proxy, or network.plugin: none and a plugin that replaces kube-proxy",
+			fmt.Sprintf("the network plugin %s needs kube-proxy: without it, Pods cannot reach Services or the "+
+				"cluster DNS", n.Plugin))
+	}
+}
+
+func (v *validation) warnAboutPublicRanges(field string, ranges []string) {
+	for i, r := range ranges {
+		at := fmt.Sprintf("%s[%d]", field, i)
+		if p, err := netip.ParsePrefix(r); err == nil && includesPublicIPv4(p) && !v.hasProblem(at) {
+			v.warn(at, "a CIDR within 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 or 100.64.0.0/10",
+				r+" includes public addresses, whose owners Pods then cannot reach, and it cannot be changed later")
+		}
+	}
+}
+
+// warnAboutNodePorts warns about a NodePort range that API servers refuse, or that includes ports of the hosts.
+func (v *validation) warnAboutNodePorts(c *Cluster) {
+	const flag, want = "service-node-port-range", "a range such as 30000-32767 or 20000-32767"
+	const field = "apiServer.extraArgs." + flag
+	value := strings.TrimSpace(c.APIServer.ExtraArgs[flag])
+	if value == "" {
+		return
+	}
+	first, last, valid := parsePortRange(value)
+	if !valid {
+		v.warn(field, want, fmt.Sprintf("%q is not a port range, so API servers would not start", value))
+		return
+	}
+	ports := maps.Clone(takenPorts)
+	ports[c.APIServer.Port] = "API servers"
+	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
+		ports[p.port] = p.usedBy
+	}
+	included := ""
+	if first < 1024 {
+		included = "ports below 1024"
+	}
+	for _, port := range slices.Sorted(maps.Keys(ports)) {
+		if port >= first && port <= last {
+			included = fmt.Sprintf("port %d of %s", port, ports[port])
+			break
+		}
+	}
+	if included != "" {
+		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
+			"ufw the whole range is opened to everyone on every node", value, included))
+	}
+}
+
+// parsePortRange parses PORT, FIRST-LAST or FIRST+COUNT, as PortRange in k8s.io/apimachinery does. That package is not
+// imported, because it links an HTTP/2 client.
+func parsePortRange(value string) (first, last int, valid bool) {
+	from, to, separator := value, value, byte('-')
+	if i := strings.IndexAny(value, "-+"); i >= 0 {
+		from, to, separator = value[:i], value[i+1:], value[i]
+	}
+	first, errFirst := strconv.Atoi(from)
+	last, errLast := strconv.Atoi(to)
+	if separator == '+' {
+		last += first
+	}
+	return first, last, errFirst == nil && errLast == nil && first <= last && last <= 65535
+}

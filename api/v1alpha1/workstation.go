@@ -1,0 +1,66 @@
+package v1alpha1
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+)
+
+// Workstation gives access to what a cluster file names on the computer that runs Kubewright.
+type Workstation interface {
+	// Stat describes a file. The path is as written in the cluster file.
+	Stat(path string) (fs.FileInfo, error)
+	// LookupEnv returns an environment variable, and reports whether it is set.
+	LookupEnv(name string) (string, bool)
+}
+
+// reference is a field that names a file or an environment variable.
+type reference struct{ field, name string }
+
+// referenceField matches the paths of the fields that name a file or an environment variable.
+var referenceField = lazyRegexp(`(\.(ca|certificate|passwordFile|passwordEnv|corefile|calico\.manifest)|` +
+	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|^files\[\d+\]\.source|^audit\.policy)$`)
+
+func (d *document) noteReference(field, value string) {
+	if value != "" && referenceField().MatchString(field) {
+		d.references = append(d.references, reference{field, value})
+	}
+}
+
+// warnAboutReferences warns once about each missing file and environment variable. They are not errors, because a
+// cluster file is often validated on a computer that does not have its secrets.
+func (v *validation) warnAboutReferences(w Workstation) {
+	if w == nil {
+		return
+	}
+	checked := map[string]bool{}
+	for _, r := range v.references {
+		if checked[r.name] || v.hasProblem(r.field) {
+			continue
+		}
+		checked[r.name] = true
+		switch {
+		case strings.HasSuffix(r.field, ".passwordEnv"): // the value may be a misplaced password, so it is not quoted
+			if _, set := w.LookupEnv(r.name); !set {
+				v.warn(r.field, "", "the environment variable is not set")
+			}
+		case strings.HasSuffix(r.field, ".passwordFile"):
+			v.warnAboutFile(w, r, "the password file")
+		default:
+			v.warnAboutFile(w, r, fmt.Sprintf("the file %q", r.name))
+		}
+	}
+}
+
+func (v *validation) warnAboutFile(w Workstation, r reference, subject string) {
+	const want = "the path of a file, relative to the cluster file"
+	switch info, err := w.Stat(r.name); {
+	case errors.Is(err, fs.ErrNotExist):
+		v.warn(r.field, want, subject+" does not exist")
+	case err != nil:
+		v.warn(r.field, want, subject+" is not accessible")
+	case info.IsDir():
+		v.warn(r.field, want, subject+" is a directory")
+	}
+}
