@@ -27,6 +27,7 @@ setups:
     bin/kubewright bundle build --platform linux/arm64
     --store "${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles-arm64"
   qemu-aarch64: hack/install-packages.sh qemu-user-static
+  minio: micromamba create -y -q -p "$PWD/bin/minio" -c conda-forge minio-server
   rpm: hack/install-packages.sh rpm
   release: make release TARGETS="linux/amd64 linux/arm64"
 
@@ -100,6 +101,10 @@ tests:
     run: hack/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]
     covers: [registry]
+  - name: minio
+    run: go test -count=1 -tags=programs ./internal/host/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
+    needs: [minio]
+    covers: [internal/host/backup, go.mod]
 
   # Local machines, SSH and packages
   - name: TestMachines
@@ -336,7 +341,8 @@ tests:
   # Backups
   - name: TestBackups
     needs: [bundles]
-    covers: [backup, etcd, test/e2e/backup_test.go, test/e2e/backup_forged_test.go, test/e2e/backupopen_test.go]
+    covers: [backup, etcd, test/e2e/backup_test.go, test/e2e/backup_forged_test.go, test/e2e/backupopen_test.go,
+      internal/inspect/doctor]
   - name: TestRestore
     needs: [bundles]
     covers: [backup, etcd, test/e2e/backup_test.go, test/e2e/sequence_test.go, test/e2e/backup_forged_test.go]

@@ -34,7 +34,8 @@ func TestS3ListsOnlyMetadataThatMatchesItsObject(t *testing.T) {
 	objects := map[string]string{testName: testName, "prod-20261220T140000Z-m1": "../other/" + testName,
 		"prod-20261220T150000Z-m1": testName}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if object, ok := strings.CutPrefix(r.URL.Path, "/b/"); ok {
+		if object, ok := strings.CutPrefix(r.URL.Path, "/bucket/"); ok && object != "" {
+			w.Header().Set("Last-Modified", lastModified)
 			_ = json.NewEncoder(w).Encode(Info{Format: Format, Name: objects[strings.TrimSuffix(object, InfoSuffix)]})
 			return
 		}
@@ -45,7 +46,7 @@ func TestS3ListsOnlyMetadataThatMatchesItsObject(t *testing.T) {
 		_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", list)
 	}))
 	defer server.Close()
-	all, err := S3{Endpoint: server.URL, Region: "eu", Bucket: "b", AccessKey: "k", SecretKey: "s"}.List(t.Context())
+	all, err := storeAt(t, server).List(t.Context())
 	if err != nil || len(all) != 1 || all[0].Name != testName {
 		t.Errorf("List returns %+v, %v", all, err)
 	}

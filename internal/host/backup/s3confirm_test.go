@@ -1,6 +1,11 @@
 package backup
 
 import (
+	"bytes"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -35,8 +40,11 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.fault(s, w, r) {
 		return
 	}
+	w.Header().Set("Last-Modified", lastModified)
 	key, query := strings.TrimPrefix(r.URL.Path, "/bucket/"), r.URL.Query()
 	switch {
+	case r.Method == http.MethodPut && !hasValidDigests(r):
+		refuse(w, http.StatusBadRequest, "InvalidRequest") // as a bucket with Object Lock does
 	case query.Has("list-type"):
 		list := ""
 		for key := range s.metadata {
@@ -44,20 +52,23 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		_, _ = io.WriteString(w, "<ListBucketResult>"+list+"</ListBucketResult>")
 	case query.Has("uploads"):
-		_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		_, _ = io.WriteString(w,
+			"<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
 	case query.Has("partNumber"):
-		s.parts[query.Get("partNumber")], _ = io.Copy(io.Discard, r.Body)
+		s.parts[query.Get("partNumber")] = r.ContentLength
 	case r.Method == http.MethodPost:
 		for _, size := range s.parts {
 			s.sizes[key] += size
 		}
-		_, _ = io.WriteString(w, "  \n<CompleteMultipartUploadResult/>")
+		_, _ = io.WriteString(w, "  \n<CompleteMultipartUploadResult><Bucket>bucket</Bucket>"+
+			"</CompleteMultipartUploadResult>")
 	case query.Has("uploadId"):
 		clear(s.parts)
+		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPut && IsInfo(key):
 		s.metadata[key], _ = io.ReadAll(r.Body)
 	case r.Method == http.MethodPut:
-		s.sizes[key], _ = io.Copy(io.Discard, r.Body)
+		s.sizes[key] = r.ContentLength
 	case r.Method == http.MethodDelete:
 		delete(s.metadata, key)
 		delete(s.sizes, key)
@@ -68,6 +79,17 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		w.Header().Set("Content-Length", strconv.FormatInt(s.sizes[key], 10))
 	}
+}
+
+// hasValidDigests reports whether Content-MD5 and the signed SHA-256 digest match the body. It consumes a large body.
+func hasValidDigests(r *http.Request) bool {
+	md5Sum, sha256Sum := md5.New(), sha256.New()
+	body := io.TeeReader(r.Body, io.MultiWriter(md5Sum, sha256Sum))
+	start, _ := io.ReadAll(io.LimitReader(body, 1<<16))
+	_, _ = io.Copy(io.Discard, body)
+	r.Body = io.NopCloser(bytes.NewReader(start))
+	return r.Header.Get("Content-MD5") == base64.StdEncoding.EncodeToString(md5Sum.Sum(nil)) &&
+		r.Header.Get("X-Amz-Content-Sha256") == hex.EncodeToString(sha256Sum.Sum(nil))
 }
 
 // The new backup is listed and the old one pruned only if the store has received the complete new backup.
@@ -104,6 +126,17 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 		"lost part":              {large, answer(always, "PUT", "partNumber=2", 200, ""), "instead of"},
 		"lost object":            {small, answer(always, "PUT", backupSuffix, 200, ""), "did not confirm"},
 		"redirected metadata":    {small, answer(always, "PUT", InfoSuffix, 302, ""), "302"},
+		"unknown upload":         {large, answer(1, "POST", "uploadId", 404, failure("NoSuchUpload")), "confirm"},
+		"lost confirmation": {large, func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != http.MethodPost || !r.URL.Query().Has("uploadId") {
+				return false
+			}
+			if s.faults++; s.faults > 1 {
+				refuse(w, http.StatusNotFound, "NoSuchUpload")
+			}
+			s.sizes[strings.TrimPrefix(r.URL.Path, "/bucket/")] = large
+			return true
+		}, ""},
 		"metadata stored despite an error": {small, func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
 			if r.Method != http.MethodPut || !IsInfo(r.URL.Path) {
 				return false
@@ -140,7 +173,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			_, err = h.copyTo(t.Context(), S3{Endpoint: server.URL, Region: "eu", Bucket: "bucket"}, fresh)
+			_, err = h.copyTo(t.Context(), storeAt(t, server), fresh)
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got error %v, want %q", err, c.want)
 			}
