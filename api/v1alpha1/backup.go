@@ -54,12 +54,40 @@ type S3Store struct {
 	Bucket string `json:"bucket"`
 	// Prefix is prepended to object names, like a directory. The default is the cluster name.
 	Prefix string `json:"prefix,omitempty"`
-	// PathStyle puts the bucket name in the URL path instead of the host name. The default is true if endpoint is set.
+	// PathStyle puts the bucket name in the URL path instead of the host name. The default is true if endpoint is set
+	// or the bucket name contains a dot.
 	PathStyle *bool `json:"pathStyle,omitempty"`
 	// CA is a file with CA certificates to trust in addition to the hosts' system CAs, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
-	// Credentials give the access key ID as the username, and the secret access key as the password.
-	Credentials Credentials `json:"credentials"`
+	// Credentials give the access key ID as the username, and the secret access key as the password. They are required
+	// unless instanceRole is true.
+	Credentials Credentials `json:"credentials,omitempty"`
+	// SessionToken is the source of the token that belongs to temporary credentials. Hosts cannot renew it: apply again
+	// before it expires.
+	SessionToken *SessionToken `json:"sessionToken,omitempty"`
+	// InstanceRole uses the IAM role of the control plane nodes, from the EC2 instance metadata service, instead of
+	// credentials; false by default.
+	InstanceRole bool `json:"instanceRole,omitempty"`
+	// Proxy is the HTTP proxy for all requests to this store, from both the hosts and the workstation.
+	Proxy *S3Proxy `json:"proxy,omitempty"`
+}
+
+// SessionToken is the source of an S3 session token.
+type SessionToken struct {
+	// File contains the token, and is relative to the cluster file. Set exactly one of file, env and command.
+	File string `json:"file,omitempty"`
+	// Env is the environment variable that holds the token when Kubewright runs, such as AWS_SESSION_TOKEN.
+	Env string `json:"env,omitempty"`
+	// Command is a program and its arguments. It runs on the workstation and prints the token.
+	Command []string `json:"command,omitempty"`
+}
+
+// S3Proxy is an HTTP proxy for an object store.
+type S3Proxy struct {
+	// URL of the proxy, such as http://proxy.example:3128. The scheme can also be https.
+	URL string `json:"url"`
+	// Credentials for the proxy.
+	Credentials *Credentials `json:"credentials,omitempty"`
 }
 
 // DefaultBackups is the default backup directory.
@@ -75,7 +103,8 @@ func (b *Backup) setDefaults(cluster string) {
 		s := &b.S3[i]
 		s.Name, s.Region, s.Prefix = cmp.Or(s.Name, s.Bucket), cmp.Or(s.Region, "us-east-1"), cmp.Or(s.Prefix, cluster)
 		if s.PathStyle == nil {
-			s.PathStyle = new(s.Endpoint != "")
+			// AWS's wildcard certificates do not cover the host name of a bucket with a dot.
+			s.PathStyle = new(s.Endpoint != "" || strings.Contains(s.Bucket, "."))
 		}
 	}
 }
@@ -128,6 +157,37 @@ func (v *validation) checkBackup(b Backup) {
 			func(o S3Store) bool { return cmp.Or(o.Name, o.Bucket) == name && name != "" }) {
 			v.reject(field+".name", "a unique name", "%s is given twice", name)
 		}
-		v.checkCredentials(field+".credentials", s.Credentials)
+		v.checkStoreLogin(field, s)
+		if s.Proxy != nil {
+			v.checkProxyURL(field+".proxy", s.Proxy.URL)
+			if s.Proxy.Credentials != nil {
+				v.checkCredentials(field+".proxy.credentials", *s.Proxy.Credentials)
+			}
+		}
 	}
+}
+
+// checkStoreLogin validates that a store has exactly one source of credentials.
+func (v *validation) checkStoreLogin(field string, s S3Store) {
+	c := s.Credentials
+	hasKeys := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	switch {
+	case s.InstanceRole && (hasKeys || s.SessionToken != nil):
+		v.reject(field+".instanceRole", "either instanceRole, or credentials with an optional sessionToken",
+			"both are set")
+	case !s.InstanceRole && !hasKeys:
+		v.wrongOrMissing(field+".credentials", "", "an access key and its secret key, or instanceRole: true")
+	case !s.InstanceRole:
+		v.checkCredentials(field+".credentials", c)
+	}
+	t := s.SessionToken
+	if t == nil {
+		return
+	}
+	sources := slices.DeleteFunc([]string{t.File, t.Env, strings.Join(t.Command, " ")},
+		func(source string) bool { return source == "" })
+	if len(sources) != 1 {
+		v.reject(field+".sessionToken", "exactly one of file, env and command", "%d sources are set", len(sources))
+	}
+	v.matches(field+".sessionToken.env", t.Env, envName, "the name of an environment variable")
 }

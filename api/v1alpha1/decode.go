@@ -307,7 +307,7 @@ func (d *document) warnAboutOctal(field string, n *yaml.Node, read int64) {
 // maskSecret returns a value for use in a message. It hides values in credentials, where a password may have been put
 // in the wrong field.
 func maskSecret(field, value string) string {
-	if strings.Contains(field, ".credentials") {
+	if strings.Contains(field, ".credentials") || strings.Contains(field, ".sessionToken") {
 		return "…"
 	}
 	return value

@@ -15,12 +15,7 @@ func (v *validation) checkProxy(p Proxy) {
 	if p.URL == "" && !login && len(p.NoProxy) == 0 {
 		return
 	}
-	u, err := url.Parse(p.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isHostAndPort(u.Host) ||
-		strings.TrimSuffix(p.URL, "/") != u.Scheme+"://"+u.Host {
-		v.wrongOrMissing("runtime.proxy.url", withoutSecrets(p.URL[max(0, strings.LastIndex(p.URL, "@")):]),
-			"http://host[:port] or https://host[:port]; put credentials in runtime.proxy.credentials")
-	}
+	v.checkProxyURL("runtime.proxy", p.URL)
 	if login {
 		v.checkCredentials("runtime.proxy.credentials", c)
 	}
@@ -30,6 +25,16 @@ func (v *validation) checkProxy(p Proxy) {
 			v.wrongOrMissing(fmt.Sprintf("runtime.proxy.noProxy[%d]", i), withoutSecrets(entry),
 				"one domain, IP address or CIDR, such as example.com, 192.0.2.5:5000 or 192.0.2.0/24")
 		}
+	}
+}
+
+// checkProxyURL validates the url of the proxy at field. It rejects a login in the URL without showing it.
+func (v *validation) checkProxyURL(field, address string) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isHostAndPort(u.Host) ||
+		strings.TrimSuffix(address, "/") != u.Scheme+"://"+u.Host {
+		v.wrongOrMissing(field+".url", withoutSecrets(address[max(0, strings.LastIndex(address, "@")):]),
+			"http://host[:port] or https://host[:port]; put credentials in "+field+".credentials")
 	}
 }
 

@@ -25,7 +25,7 @@ func newRestore(deps dependencies) *cobra.Command {
 		Use:   "restore BACKUP",
 		Short: "Restore the cluster from a backup",
 		Long: `Restores the whole cluster from a backup. All changes made after the backup are lost. BACKUP is a
-file, a name from "kubewright backup list", or "newest".
+file, a name from "kubewright backup list", or "newest" (also "latest").
 
 The cluster is restored onto the hosts in the cluster file, which can differ from the original hosts. All control
 plane and etcd hosts must be reachable. Control plane nodes that have lost their keys get them from the backup.
@@ -120,7 +120,7 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
 func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, force bool,
 	ask func(operation.RestorePreview) error) error {
-	if begun := operation.InterruptedRestore(w.Session); name == operation.Newest && begun != "" {
+	if begun := operation.InterruptedRestore(w.Session); operation.IsNewest(name) && !isFile(name) && begun != "" {
 		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
 	from := func(path string) error {

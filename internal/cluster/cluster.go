@@ -71,15 +71,6 @@ type Registry struct {
 	Password string
 }
 
-// Store is an S3 store for backups, with its CA certificates and secret key loaded.
-type Store struct {
-	v1alpha1.S3Store
-	// CAs holds the PEM certificates from the store's CA file.
-	CAs []byte
-	// SecretKey grants write access to the store. It is secret.
-	SecretKey string
-}
-
 // File is a user-supplied file with its content.
 type File struct {
 	v1alpha1.File
@@ -123,15 +114,8 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	errs = append(errs, c.checkFlagFiles())
 	var err error
 	for i, s := range spec.Backup.S3 {
-		loaded := Store{S3Store: s}
-		if s.CA != "" {
-			if loaded.CAs, err = readCertificates(dir, s.CA); err != nil {
-				errs = append(errs, fmt.Errorf("backup.s3[%d].ca: %w", i, err))
-			}
-		}
-		if loaded.SecretKey, err = password(ctx, s.Credentials, dir); err != nil {
-			errs = append(errs, fmt.Errorf("backup.s3[%d].credentials: %w", i, err))
-		}
+		loaded, err := loadStore(ctx, fmt.Sprintf("backup.s3[%d]", i), s, dir)
+		errs = append(errs, err)
 		c.Stores = append(c.Stores, loaded)
 	}
 	if spec.Etcd.External.Wanted() {

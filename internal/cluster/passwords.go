@@ -13,7 +13,7 @@ func (c *Cluster) Passwords() []string {
 		all = append(all, r.Password)
 	}
 	for _, s := range c.Stores {
-		all = append(all, s.SecretKey)
+		all = append(all, s.SecretKey, s.Token, s.ProxyPassword)
 	}
 	return slices.DeleteFunc(all, func(password string) bool { return password == "" })
 }

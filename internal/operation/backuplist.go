@@ -20,6 +20,9 @@ import (
 // Newest can be passed instead of a backup's name to select the newest backup.
 const Newest = "newest"
 
+// IsNewest reports whether name selects the newest backup: it is Newest, or its synonym "latest".
+func IsNewest(name string) bool { return name == Newest || name == "latest" }
+
 // KeptBackup describes a backup and the places that store it.
 type KeptBackup struct {
 	backup.Info
@@ -65,7 +68,7 @@ func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 		}
 	}
 	for _, store := range s.Cluster().Stores {
-		list, err := backups.StoreOf(store).List(ctx)
+		list, err := listStore(ctx, s, store)
 		if err != nil {
 			unreachable = append(unreachable, err.Error())
 			continue
@@ -173,7 +176,7 @@ func FindBackup(ctx context.Context, s *engine.Session, name string) (KeptBackup
 // FindBackupWithKeys is like Backup, but also trusts the signers in the user's key file.
 func FindBackupWithKeys(ctx context.Context, s *engine.Session, name string, keys backup.KeyFile) (KeptBackup, error) {
 	all, unreachable := listBackupsWithKeys(ctx, s, keys)
-	if name == Newest && len(all) > 0 {
+	if IsNewest(name) && len(all) > 0 {
 		k, warning, err := newestBackup(all)
 		warnAboutBackup(s, warning)
 		return k, err

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/host/backup"
@@ -125,7 +124,7 @@ func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (
 	}
 	for _, store := range s.Cluster().Stores {
 		if slices.Contains(k.Stores, store.Name) && attempt(store.Name, func(w io.Writer) error {
-			r, err := backups.StoreOf(store).Open(ctx, k.Name)
+			r, err := openInStore(ctx, s, store, k.Name)
 			if err != nil {
 				return err
 			}

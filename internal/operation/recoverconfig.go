@@ -206,6 +206,14 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 			list = append(list, NamedFile{fmt.Sprintf("backup.s3[%d].credentials.passwordFile", i),
 				s.Credentials.PasswordFile, "the secret key of " + s.Credentials.Username + " at " + s.Name})
 		}
+		if t := s.SessionToken; t != nil && t.File != "" {
+			list = append(list, NamedFile{fmt.Sprintf("backup.s3[%d].sessionToken.file", i), t.File,
+				"the session token of " + s.Credentials.Username + " at " + s.Name})
+		}
+		if p := s.Proxy; p != nil && p.Credentials != nil && p.Credentials.PasswordFile != "" {
+			list = append(list, NamedFile{fmt.Sprintf("backup.s3[%d].proxy.credentials.passwordFile", i),
+				p.Credentials.PasswordFile, "the password of " + p.Credentials.Username + " at " + p.URL})
+		}
 	}
 	for i, f := range spec.Files {
 		list = append(list,

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -240,9 +241,21 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 func StoreOf(s cluster.Store) backup.S3 {
 	return backup.S3{
 		Called: s.Name, Endpoint: s.Endpoint, Region: s.Region, Bucket: s.Bucket, Prefix: s.Prefix,
-		VirtualHost: !*s.PathStyle,
-		CAs:         s.CAs, AccessKey: s.Credentials.Username, SecretKey: s.SecretKey,
+		VirtualHost: !*s.PathStyle, CAs: s.CAs, Proxy: proxyURL(s),
+		AccessKey: s.Credentials.Username, SecretKey: s.SecretKey, SessionToken: s.Token, InstanceRole: s.InstanceRole,
 	}
+}
+
+// proxyURL returns the URL of a store's proxy, including the login, or "" if the store has no proxy.
+func proxyURL(s cluster.Store) string {
+	switch {
+	case s.Proxy == nil:
+		return ""
+	case s.Proxy.Credentials == nil:
+		return s.Proxy.URL
+	}
+	login := url.UserPassword(s.Proxy.Credentials.Username, s.ProxyPassword)
+	return strings.Replace(s.Proxy.URL, "://", "://"+login.String()+"@", 1)
 }
 
 // servers returns the client URLs of the etcd members, with the member on h first.

@@ -97,6 +97,7 @@ var reportKinds = kindsOf[resource.Report](
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, kubenode.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
+	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

@@ -1,0 +1,57 @@
+package v1alpha1
+
+import (
+	"strings"
+	"testing"
+)
+
+func parseStore(store string) (*Cluster, error) {
+	return Parse("cluster.yaml", []byte(`{apiVersion: kubewright.dev/v1alpha1, kind: Cluster, name: a,
+hosts: [{name: a, address: 10.0.0.1, roles: [control-plane]}], backup: {s3: [{`+store+`}]}}`))
+}
+
+func TestStoreLoginAndProxy(t *testing.T) {
+	const keys, role = "credentials: {username: k, passwordEnv: S}", "instanceRole: true"
+	for store, wrong := range map[string]string{
+		keys:                              "",
+		role:                              "",
+		keys + ", sessionToken: {env: T}": "",
+		role + `, proxy: {url: "http://p:3128", ` + keys + "}": "",
+
+		"":                                "credentials",
+		"sessionToken: {env: T}":          "credentials",
+		role + ", " + keys:                "instanceRole",
+		role + ", sessionToken: {env: T}": "instanceRole",
+		keys + ", sessionToken: hunter2":  "sessionToken",
+		keys + ", sessionToken: {env: T, file: t}": "sessionToken",
+		keys + ", sessionToken: {env: hunter2/+=}": "sessionToken.env",
+		role + `, proxy: "http://me:hunter2@p"`:    "proxy",
+
+		role + `, proxy: {url: "http://me:hunter2@p"}`:                  "proxy.url",
+		role + ", proxy: {" + keys + "}":                                "proxy.url",
+		role + `, proxy: {url: "http://p", credentials: {username: a}}`: "proxy.credentials",
+	} {
+		_, err := parseStore("bucket: backups, " + store)
+		if (err == nil) != (wrong == "") || err != nil &&
+			(!strings.Contains(err.Error(), "backup.s3[0]."+wrong) || strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("%s: %v; want %q to be invalid, and no secret", store, err, wrong)
+		}
+	}
+}
+
+func TestDefaultPathStyle(t *testing.T) {
+	for store, want := range map[string]bool{
+		"bucket: backups":                                 false,
+		"bucket: my.backups":                              true,
+		"bucket: my.backups, pathStyle: false":            false,
+		`bucket: backups, endpoint: "https://s3.example"`: true,
+	} {
+		c, err := parseStore("instanceRole: true, " + store)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := *c.Backup.S3[0].PathStyle; got != want {
+			t.Errorf("%s: pathStyle is %v", store, got)
+		}
+	}
+}
