@@ -23,6 +23,7 @@ func newCheck(deps dependencies) *cobra.Command {
   - clock skew, name servers and duplicate IP addresses
   - the path MTU between hosts, and ports in use
   - whether anything blocks the plan
+  - each store in backup.s3: control plane hosts write, read and delete a test object
 
 It works on fresh machines and on a running cluster, takes no locks and changes no configuration. The disk test
 writes to etcd's disks for 3 seconds (1 second on a running cluster), which can briefly slow a busy etcd. The

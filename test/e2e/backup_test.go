@@ -26,11 +26,13 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // s3 starts an S3-compatible store with the bucket "backups" on a machine. It returns the cluster file entry for the
-// store.
+// store, whose host name only a proxy on the same machine knows.
 func (o operator) s3(t *testing.T, machine string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -40,15 +42,67 @@ func (o operator) s3(t *testing.T, machine string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", filepath.Dir(program),
+		"../testserver")
+	o.write(t, filepath.Join(root, "usr", "local", "proxy.password"), loginPassword)
+	o.write(t, filepath.Join(o.dir, "proxy.password"), loginPassword)
 	o.copyTo(t, machine, root, "/")
+	o.on(t, machine, "systemd-run --quiet --unit=proxy testserver proxy 3128 7070 /usr/local/proxy.password")
 	o.on(t, machine,
 		"mkdir -p /srv/s3/backups && systemd-run --quiet --unit=s3 -E ROOT_ACCESS_KEY=key -E "+
 			"ROOT_SECRET_KEY=not-a-secret versitygw --port :7070 --region eu posix /srv/s3")
 	o.eventuallyOn(t, machine, "the store to answer", "ss -Hltn 'sport = 7070'", "LISTEN")
+	o.eventuallyOn(t, machine, "the proxy to answer", "ss -Hltn 'sport = 3128'", "LISTEN")
 	o.write(t, filepath.Join(o.dir, "s3.secret"), "not-a-secret\n")
-	return fmt.Sprintf(
-		"  s3: [{name: offsite, endpoint: \"http://%s:7070\", region: eu, bucket: backups, credentials: {username: "+
-			"key, passwordFile: s3.secret}}]\n", o.address(t, machine))
+	return fmt.Sprintf(`  s3:
+  - name: offsite
+    endpoint: http://s3.test:7070
+    region: eu
+    bucket: backups
+    credentials: {username: key, passwordFile: s3.secret}
+    proxy: {url: "http://%s:3128", credentials: {username: me, passwordFile: proxy.password}}
+`, o.address(t, machine))
+}
+
+// checkStores runs "check" before the cluster exists. backupSection ends with the store from s3, to which it adds one
+// that works without the proxy and three that are misconfigured.
+func (o operator) checkStores(t *testing.T, machine, backupSection string) {
+	t.Helper()
+	const keys = "region: eu, credentials: {username: key, passwordFile: s3.secret}"
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m4")+backupSection+fmt.Sprintf(
+		`  - {name: direct, endpoint: "http://%[1]s:7070", bucket: backups, %[2]s}
+  - {name: missing, endpoint: "http://%[1]s:7070", bucket: missing, %[2]s}
+  - {name: login, endpoint: "http://s3.test:7070", bucket: backups, %[2]s, proxy: {url: "http://%[1]s:3128"}}
+  - name: secret
+    endpoint: http://%[1]s:7070
+    region: eu
+    bucket: backups
+    credentials: {username: key, passwordFile: proxy.password}
+`, o.address(t, machine), keys))
+	r := o.run(t, "check", "--output", "json")
+	var result doctor.Checks
+	if err := json.Unmarshal([]byte(r.stdout), &result); err != nil {
+		t.Fatalf("%v:\n%s%s", err, r.stdout, r.stderr)
+	}
+	var outcomes, messages []string
+	for _, c := range result.Checks {
+		if c.Name == "backup store" {
+			outcomes, messages = append(outcomes, c.Host+" "+string(c.Outcome)), append(messages, c.Message)
+		}
+	}
+	if want := []string{"m1 pass", "m1 pass", "m1 fail", "m1 fail", "m1 fail"}; !slices.Equal(outcomes, want) ||
+		r.code != 1 {
+		t.Fatalf("check exits with %d, and the stores have the outcomes %q; want 1 and %q:\n%s", r.code, outcomes, want,
+			r.stdout)
+	}
+	mentions(t, strings.Join(messages, "\n"), "bucket missing does not exist", "check proxy.credentials",
+		"the secret key was rejected")
+	if all := r.stdout + r.stderr; strings.Contains(all, "hunter2") || strings.Contains(all, "not-a-secret") {
+		t.Errorf("check shows a secret:\n%s", all)
+	}
+	if left := o.on(t, machine, "find /srv/s3/backups -name '.kubewright-check-*'"); left != "" {
+		t.Errorf("check left test objects: %s", left)
+	}
 }
 
 // listBackups returns the existing backups, newest first.
@@ -171,7 +225,9 @@ func TestBackups(t *testing.T) {
 	f.machines(t, "up", "--count", "8") // m1-m3 and later m6-m8: control plane; m4: worker; m5: store
 	o := newOperator(t, f, "")
 	key := filepath.Join(o.dir, "backup.key")
-	more := o.must(t, "backup", "key", key) + o.s3(t, "m5") + "apiServer: {extraArgs: {etcd-compaction-interval: 5s}}\n"
+	backupSection := o.must(t, "backup", "key", key) + o.s3(t, "m5")
+	o.checkStores(t, "m5", backupSection)
+	more := backupSection + "apiServer: {extraArgs: {etcd-compaction-interval: 5s}}\n"
 	cluster := func(planes string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, planes, "m4")+more)
 	}
@@ -191,7 +247,8 @@ func TestBackups(t *testing.T) {
 	if got := o.must(t, "backup", "test"); !strings.Contains(got, "Restore test passed") {
 		t.Errorf("backup test says %s", got)
 	}
-	if got := o.must(t, "backup", "show"); !strings.Contains(got, "objects") || strings.Contains(got, "FAILED") {
+	if got := o.must(t, "backup", "show", "latest"); !strings.Contains(got, "objects") ||
+		strings.Contains(got, "FAILED") {
 		t.Errorf("a backup that was tested is shown as\n%s", got)
 	}
 	o.must(t, "backup", "key", key, "--record-signer")
@@ -202,6 +259,11 @@ func TestBackups(t *testing.T) {
 	o.eventuallyOn(t, "m1", "all members of etcd to be compared before a backup",
 		"systemctl start kubewright-backup; journalctl -u kubewright-backup | grep -q 'compared 3 etcd members' && "+
 			"echo yes || echo no", "yes")
+	// The timer's unit also reaches the store through the proxy.
+	mentions(t, o.on(t, "m1", "journalctl -u kubewright-backup"), "copying the backup to store offsite")
+	if got := o.on(t, "m1", "cat "+backup.RecordPath); strings.Contains(got, `"failed"`) {
+		t.Errorf("a scheduled backup or its copy failed:\n%s", got)
+	}
 	// Recover a namespace and its Secret while the cluster keeps running.
 	kube("m1", "delete namespace shop")
 	if got := o.must(t, "backup", "recover", "namespace/shop", "--from", saved); !strings.Contains(got,

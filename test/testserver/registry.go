@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"path"
 	"strconv"
 	"strings"
@@ -98,12 +99,17 @@ func userOf(header, scheme, password string) string {
 	return ""
 }
 
-// serveProxy forwards every CONNECT request to one local port, regardless of the requested host.
+// serveProxy forwards every request to one local port, regardless of the requested host.
 func serveProxy(port, to, password string) error {
 	return http.ListenAndServe(":"+port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		log.Print(r.Method, " ", r.Host)
 		if userOf(r.Header.Get("Proxy-Authorization"), "Basic", password) == "" {
 			w.WriteHeader(http.StatusProxyAuthRequired)
+			return
+		}
+		if r.Method != http.MethodConnect {
+			rewrite := func(p *httputil.ProxyRequest) { p.Out.URL.Host = "127.0.0.1:" + to }
+			(&httputil.ReverseProxy{Rewrite: rewrite}).ServeHTTP(w, r)
 			return
 		}
 		server, err := net.Dial("tcp", "127.0.0.1:"+to)

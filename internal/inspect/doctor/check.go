@@ -116,14 +116,14 @@ func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
 	return append(dirs, "/var/log")
 }
 
-// RunChecks runs all preflight checks. It takes no locks and changes nothing. It also plans the apply operation, unless
+// RunChecks runs all preflight checks. It takes no locks and changes no host. It also plans the apply operation, unless
 // noPlan gives a reason why that is impossible.
 func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Checks, error) {
 	v, err := survey(ctx, s, apply, noPlan)
 	if err != nil {
 		return Checks{}, err
 	}
-	return v.checks(), ctx.Err()
+	return withStoreChecks(ctx, s, v.checks()), ctx.Err()
 }
 
 // survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
