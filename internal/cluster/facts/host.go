@@ -69,8 +69,8 @@ type Host struct {
 	// HostsTemplate is the template from which cloud-init writes /etc/hosts, for example
 	// "/etc/cloud/templates/hosts.debian.tmpl". It is empty if cloud-init does not write the file or has no template.
 	HostsTemplate string `json:"hostsTemplate,omitempty"`
-	// SysctlConf holds the kernel parameters in /etc/sysctl.conf that Kubewright did not set.
-	SysctlConf map[string]string `json:"sysctlConf,omitempty"`
+	// KernelConfig holds the host's own kernel parameters and module settings.
+	KernelConfig KernelConfig `json:"kernelConfig,omitzero"`
 	// SELinux is "enforcing", "permissive", or empty if SELinux is off.
 	SELinux string `json:"selinux,omitempty"`
 	// AppArmor reports whether AppArmor is enabled in the kernel.
@@ -97,6 +97,9 @@ type Host struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Interfaces lists the interfaces of these addresses, in the kernel's order.
 	Interfaces []Interface `json:"interfaces,omitempty"`
+	// Networks lists the host's addresses and routes, except default routes and what known network plugins, kube-proxy
+	// and DNS caches create on their own interfaces.
+	Networks []Network `json:"networks,omitempty"`
 	// Free holds the free disk space in bytes for "/" and "/var/lib".
 	Free map[string]uint64 `json:"free,omitempty"`
 	// NoExec lists the directories among ProgramDirs and VolumesDir that are mounted noexec, or would be without their

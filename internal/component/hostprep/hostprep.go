@@ -44,7 +44,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster, h, f), // before the sysctls that they provide
 			sysctls(in.Cluster, h),
-			sysctlConf(in.Cluster, h, f.SysctlConf),
+			sysctlConf(in.Cluster, h, f.KernelConfig.SysctlConf),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
 			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),

@@ -266,8 +266,8 @@ func TestDotted(t *testing.T) {
 		"net/bridge/bridge-nf-call-ip6tables":   "net.bridge.bridge-nf-call-ip6tables",
 		"net/netfilter/nf_conntrack_tcp_loose/": "net.netfilter.nf_conntrack_tcp_loose.",
 	} {
-		if got := dotted(name); got != want {
-			t.Errorf("dotted(%q) = %q; want %q", name, got, want)
+		if got := facts.DottedSysctl(name); got != want {
+			t.Errorf("facts.DottedSysctl(%q) = %q; want %q", name, got, want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func problems(in component.Context) []plan.Finding {
 		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
 			checkSize(h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
-			checkFirewall(in, h, f),
+			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
 			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -139,7 +140,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	p := c.HostPreparation
 	own := map[string]string{}
 	for name, value := range p.Sysctls {
-		own[dotted(name)] = value
+		own[facts.DottedSysctl(name)] = value
 	}
 	list := slices.Clone(parameters)
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil && c.HoldsVIP(h) {
@@ -164,30 +165,14 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	return list
 }
 
-// dotted converts a parameter name from slash notation to dot notation. As in sysctl.d(5), dots within a
-// slash-separated name become slashes.
-func dotted(name string) string {
-	i := strings.IndexAny(name, "./")
-	if i < 0 || name[i] == '.' {
-		return name
-	}
-	return strings.Map(func(r rune) rune {
-		switch r {
-		case '/':
-			return '.'
-		case '.':
-			return '/'
-		}
-		return r
-	}, name)
-}
+const sysctlPath = "/etc/sysctl.d/zz-kubewright.conf"
 
 // sysctls returns the resources that set kernel parameters now and at boot. The file name sorts after common ones, such
 // as 99-sysctl.conf (/etc/sysctl.conf) and the k8s.conf of many guides, because the last file that sets a parameter
 // wins at boot. Limits that are already higher on the host are kept, now and at boot. Values from the cluster file are
 // set exactly.
 func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
-	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright.conf", Header: header("hostPreparation.sysctls")}
+	boot := kernel.SysctlFile{Path: sysctlPath, Header: header("hostPreparation.sysctls")}
 	var now []resource.Resource
 	for _, q := range wanted(c, h) {
 		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmless,
@@ -201,21 +186,14 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 
 // sysctlConf returns a block for the end of /etc/sysctl.conf that overrides conflicting values in that file. "sysctl
 // --system" reads the file last, "sysctl -p" reads only that file, and hardening guides often disable forwarding in it.
-func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, theirs map[string]string) []resource.Resource {
-	block := files.Block{Path: "/etc/sysctl.conf", Name: "parameters", Last: true}
-	if len(theirs) == 0 {
+func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, file facts.ConfigFile) []resource.Resource {
+	theirs := slices.DeleteFunc(slices.Clone(file.Settings), func(s facts.Setting) bool { return s.Managed })
+	if len(theirs) == 0 || copiesSysctlConf(c) {
 		return nil
 	}
-	for _, f := range c.Files {
-		if f.Path == block.Path {
-			return nil
-		}
-	}
+	block := files.Block{Path: facts.SysctlConfPath, Name: "parameters", Last: true}
 	for _, q := range wanted(c, h) {
-		value, set := theirs[q.name]
-		has, _ := strconv.ParseInt(value, 10, 64)
-		want, _ := strconv.ParseInt(q.value, 10, 64)
-		if set && value != q.value && (!q.limit || has < want) {
+		if s, set := q.lastIn(theirs); set && !q.accepts(s.Value) {
 			block.Text += q.name + " = " + q.value + "\n"
 		}
 	}
@@ -223,4 +201,14 @@ func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, theirs map[string]string) [
 		return nil
 	}
 	return []resource.Resource{block}
+}
+
+// copiesSysctlConf reports whether the cluster file supplies /etc/sysctl.conf.
+func copiesSysctlConf(c *cluster.Cluster) bool {
+	for _, f := range c.Files {
+		if f.Path == facts.SysctlConfPath {
+			return true
+		}
+	}
+	return false
 }

@@ -40,6 +40,13 @@ const (
 	KindNotChecked  Kind = "not-checked"  // a health check could not run
 )
 
+// The kinds of findings about a host's own configuration.
+const (
+	KindOverlap    Kind = "overlap"    // an address, a route or a name server overlaps the Pod or Service CIDRs
+	KindOverride   Kind = "override"   // a line in a file undoes a kernel parameter or disables a module
+	KindForwarding Kind = "forwarding" // IP forwarding is off on a node
+)
+
 // Severity ranks a finding.
 type Severity string
 

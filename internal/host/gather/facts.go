@@ -73,13 +73,12 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
-	f.SysctlConf = parseSysctlConf(g.settings("/etc/sysctl.conf"))
+	f.KernelConfig = g.kernelConfig(f.Firewall)
 	f.SELinux = g.selinux()
 	// the same check as containerd's pkg/apparmor
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
-	f.Addresses, f.Interfaces, err = addresses()
-	g.recordError(err)
+	g.network(&f)
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.recordError(err)
@@ -340,15 +339,7 @@ var containerInterfaces = []string{"cni", "flannel", "cali", "tunl", "vxlan", "v
 	"virbr", "kube-", "nodelocal", "lxc", "cilium"}
 
 // addresses returns the addresses at which other hosts may reach this one, best first, and their interfaces.
-func addresses() ([]netip.Addr, []facts.Interface, error) {
-	links, err := dump(netlink.LinkList)
-	if err != nil {
-		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
-	}
-	routes, err := dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
-	if err != nil {
-		return nil, nil, fmt.Errorf("listing routes: %w", err)
-	}
+func addresses(links []netlink.Link, routes []netlink.Route) ([]netip.Addr, []facts.Interface, error) {
 	hasDefaultRoute := map[int]bool{}
 	for _, r := range routes {
 		if r.Dst == nil || r.Dst.IP.IsUnspecified() {

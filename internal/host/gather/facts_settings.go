@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/host/owned"
-	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // settings returns the concatenated text of other programs' configuration files; a directory stands for the files in
@@ -33,17 +32,4 @@ func setting(line, separator string) (key, value string) {
 	line, _, _ = strings.Cut(line, " #")
 	key, value, _ = strings.Cut(line, separator)
 	return strings.TrimSpace(key), strings.Trim(value, " \t\r\n\"")
-}
-
-// parseSysctlConf parses sysctl.conf(5), and ignores the block that Kubewright manages.
-func parseSysctlConf(text string) map[string]string {
-	before, rest, _ := strings.Cut(text, files.BlockBegin)
-	_, after, _ := strings.Cut(rest, files.BlockEnd)
-	values := map[string]string{}
-	for line := range strings.Lines(before + after) {
-		if name, value := setting(line, "="); value != "" && !strings.ContainsAny(name, "#;") {
-			values[strings.TrimPrefix(name, "-")] = value
-		}
-	}
-	return values
 }

@@ -56,6 +56,7 @@ func (v *statusData) findings(s Status) []plan.Finding {
 	v.addNodeFindings(f, s)
 	v.addEndpointFindings(f, s)
 	v.addAddonFindings(f, s)
+	v.addForwardingFindings(f)
 	v.addPodNetworkFindings(f, s.PodNetwork)
 	f.problems(preflight.Unenforced(v.cluster.Network, v.probes.targets))
 	v.addBackupFindings(f, s.Backups)

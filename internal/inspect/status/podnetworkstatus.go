@@ -257,15 +257,21 @@ func (m MissedTarget) text() string {
 // podNetworkCause returns the likely reason why Pods cannot reach a probe target, and its remedy, judging by which
 // other targets are unreachable.
 func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
+	if off := v.withoutForwarding(node, m); off != "" {
+		return "", "IP forwarding is off on " + off + " (net.ipv4.ip_forward); \"kubewright apply\" turns it on"
+	}
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
 		return "", dnsCacheRemedy
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
 		return plan.KindPodRoute, "Check that \"ip route\" on the host lists the Pod CIDR of each node; " +
 			network.Hint(v.cluster)
+	case m.Kind == PodTarget && m.Obstacle == measure.Rejected:
+		return plan.KindPodFirewall, "Find the firewall rule that rejects Pod traffic, on either host (\"nft list " +
+			"ruleset\") or between them"
 	case m.Kind == PodTarget:
-		return plan.KindPodFirewall, "Look for a firewall that drops Pod traffic, on either host (\"nft list " +
-			"ruleset\") or between them; " + network.Hint(v.cluster)
+		return plan.KindPodFirewall, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
+			"cause, and " + network.Hint(v.cluster)
 	case missed[PodTarget]:
 		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
@@ -275,8 +281,8 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
 			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
 	case m.Kind == APITarget:
-		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so look for a firewall that blocks Pods from "+
-			"port %d of the control planes", v.cluster.Cluster.APIServer.Port)
+		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so check that the API servers are ready "+
+			"and that Pods may connect to port %d of the control planes", v.cluster.Cluster.APIServer.Port)
 	}
 	return plan.KindClusterDNS, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
 		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"

@@ -48,8 +48,8 @@ func atLeast(is, want string) bool {
 	return a >= b
 }
 
-// satisfiedBy reports whether value is acceptable.
-func (s Sysctl) satisfiedBy(value string) bool {
+// SatisfiedBy reports whether value is acceptable.
+func (s Sysctl) SatisfiedBy(value string) bool {
 	if s.AtLeast {
 		return atLeast(value, s.Value)
 	}
@@ -67,7 +67,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	}
 	values := map[string]string{"value": normalize(value)}
 	o := resource.Observed{State: resource.Present, Values: values}
-	if s.satisfiedBy(value) {
+	if s.SatisfiedBy(value) {
 		return o, nil
 	}
 	moves, err := s.sideEffects(env)
@@ -147,7 +147,7 @@ func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 		return nil
 	case o.State == resource.Absent:
 		return []resource.Change{{What: "value", Old: "unset", New: normalize(s.Value)}}
-	case !s.satisfiedBy(o.Value("value")):
+	case !s.SatisfiedBy(o.Value("value")):
 		return []resource.Change{{What: "value", Old: o.Value("value"), New: normalize(s.Value)}}
 	}
 	return nil
@@ -161,7 +161,7 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		switch {
 		case readErr != nil:
 			return fmt.Errorf("reading kernel parameter %s: %w", s.Name, readErr)
-		case s.satisfiedBy(value):
+		case s.SatisfiedBy(value):
 			return forgetUnsupported(env, s.ID())
 		}
 		err = resource.BlockedError{Reason: "it stays " + normalize(value)}

@@ -1,0 +1,183 @@
+package hostprep
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+const (
+	ipForward = "net.ipv4.ip_forward"
+	// allForwarding is another name of ipForward: writing either one changes both.
+	allForwarding = "net.ipv4.conf.all.forwarding"
+)
+
+// Overrides warns about each line of the host's own configuration that undoes a kernel parameter or a module that the
+// cluster needs, now or later.
+func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	var list []plan.Finding
+	for _, q := range wanted(c, h) {
+		list = append(list, q.overrides(c, f)...)
+	}
+	list = append(list, disabledModules(c, h, f)...)
+	for i := range list {
+		list[i].Kind, list[i].Host = plan.KindOverride, h.Name
+	}
+	return list
+}
+
+// ForwardingOff returns an error finding if a node does not forward IPv4 packets although its Pods need that.
+func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding plan.Finding, off bool) {
+	ipv4 := slices.ContainsFunc(c.Network.PodRanges, func(r string) bool { return !strings.Contains(r, ":") })
+	if !f.KernelConfig.NoForwarding || f.Identity.Cluster == "" || !ipv4 || !c.IsNode(h) {
+		return finding, false
+	}
+	all := wanted(c, h)
+	i := slices.IndexFunc(all, func(q parameter) bool { return q.name == ipForward && q.value == "1" })
+	if i < 0 {
+		return finding, false
+	}
+	finding = plan.Finding{Severity: plan.SeverityError, Kind: plan.KindForwarding, Host: h.Name,
+		Message: "IP forwarding is off (" + ipForward + " = 0), so Pods on this node are cut off from other nodes",
+		Remedy:  "Run \"kubewright apply\" to turn it on"}
+	if lines := all[i].overrides(c, f); len(lines) > 0 {
+		finding.Message += "; " + lines[0].Message
+		finding.Remedy = "Remove that line, and run \"kubewright apply\" to turn forwarding on"
+	}
+	return finding, true
+}
+
+// overrides returns a finding for each file that gives q a wrong value.
+func (q parameter) overrides(c *cluster.Cluster, f facts.Host) []plan.Finding {
+	k := f.KernelConfig
+	var list []plan.Finding
+	remove := fmt.Sprintf("Remove the line, or set hostPreparation.sysctls: {%s: VALUE} if it is intended", q.name)
+	add := func(file facts.ConfigFile, s facts.Setting, when, remedy string) {
+		needs := q.value
+		if q.limit {
+			needs = "at least " + needs
+		}
+		if s.Name != q.name {
+			needs += " for " + q.name
+		}
+		list = append(list, plan.Finding{Remedy: remedy, Message: fmt.Sprintf(
+			"%s:%d sets %s = %s %s, but the cluster needs %s", file.Path, s.Line, s.Name, s.Value, when, needs)})
+	}
+	if file, s, set := q.atBoot(k.SysctlD); set && !q.accepts(s.Value) {
+		add(file, s, "at every boot and on \"sysctl --system\"", remove)
+	}
+	if s, set := q.lastIn(k.SysctlConf.Settings); set && !s.Managed && !q.accepts(s.Value) {
+		remedy := remove
+		if !copiesSysctlConf(c) {
+			remedy += ". Until then, \"kubewright apply\" appends a line that takes precedence"
+		}
+		add(k.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)
+	}
+	if s, set := q.lastIn(k.UFW.Settings); set && !q.accepts(s.Value) {
+		add(k.UFW, s, "whenever ufw starts or reloads", remove)
+	}
+	if len(list) > 0 || f.Identity.Cluster == "" || q.harmless != "" {
+		return list
+	}
+	// A file with a lower precedence still takes effect if it is loaded alone, with "sysctl -p FILE".
+	for _, file := range k.SysctlD {
+		if s, set := q.lastIn(file.Settings); set && s.Current && !q.accepts(s.Value) {
+			add(file, s, "(the current value)", remove+". \"kubewright apply\" corrects the current value")
+		}
+	}
+	return list
+}
+
+// atBoot returns the last line that sets q after Kubewright's own file in sysctl.d.
+func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line facts.Setting, set bool) {
+	explicit := []facts.Setting{{Name: q.name}} // in Kubewright's file
+	for _, f := range all {
+		for _, s := range f.Settings {
+			if q.name == ipForward && s.Name == allForwarding {
+				explicit = append(explicit, s)
+			}
+		}
+	}
+	for _, f := range all {
+		if path.Base(f.Path) < path.Base(sysctlPath) {
+			continue
+		}
+		for _, s := range f.Settings {
+			if q.setBy(s, explicit) {
+				file, line, set = f, s, true
+			}
+		}
+	}
+	return file, line, set
+}
+
+// lastIn returns the line that determines q if one file is loaded alone.
+func (q parameter) lastIn(settings []facts.Setting) (line facts.Setting, set bool) {
+	for _, s := range slices.Backward(settings) {
+		if q.setBy(s, settings) {
+			return s, true
+		}
+	}
+	return line, false
+}
+
+// setBy reports whether s sets q. A glob pattern skips the parameters that any of the other lines names explicitly.
+func (q parameter) setBy(s facts.Setting, others []facts.Setting) bool {
+	sets := func(name string) bool {
+		return s.Name == name || globMatches(s.Name, name) &&
+			!slices.ContainsFunc(others, func(o facts.Setting) bool { return o.Name == name })
+	}
+	return s.Value != "" && (sets(q.name) || q.name == ipForward && sets(allForwarding))
+}
+
+// globMatches reports whether pattern is a glob(7) pattern that matches a parameter. Both use dot notation.
+func globMatches(pattern, name string) bool {
+	if !strings.ContainsAny(pattern, "*?[") {
+		return false
+	}
+	toPath := strings.NewReplacer(".", "/", "/", ".", "[!", "[^")
+	matches, _ := path.Match(toPath.Replace(pattern), toPath.Replace(name)) // a malformed pattern matches nothing
+	return matches
+}
+
+// accepts reports whether value is good enough for q.
+func (q parameter) accepts(value string) bool {
+	return kernel.Sysctl{Value: q.value, AtLeast: q.limit}.SatisfiedBy(value)
+}
+
+// disabledModules warns about the lines that disable a module that the cluster needs. "modprobe NAME" ignores a
+// blacklist, but systemd-modules-load obeys it, so the problem often appears only after the next boot.
+func disabledModules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	if !f.LoadModules || len(f.KernelConfig.DisabledModules) == 0 {
+		return nil
+	}
+	needed := map[string]bool{}
+	for _, r := range modules(c, h, f) {
+		if m, ok := r.(kernel.Module); ok && m.Optional != ipvs {
+			needed[strings.ReplaceAll(m.Name, "-", "_")] = true
+		}
+	}
+	var list []plan.Finding
+	for _, file := range f.KernelConfig.DisabledModules {
+		for _, s := range file.Settings {
+			if !needed[s.Name] {
+				continue
+			}
+			remedy := "Remove the line, or the module will be missing after the next boot"
+			if file.Path == "/proc/cmdline" {
+				remedy = "Remove the module from the kernel command line in the boot loader's configuration, and reboot"
+			}
+			list = append(list, plan.Finding{Remedy: remedy, Message: fmt.Sprintf(
+				"%s:%d disables the kernel module %s (%s), which the cluster needs",
+				file.Path, s.Line, s.Name, s.Value)})
+		}
+	}
+	return list
+}

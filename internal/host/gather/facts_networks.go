@@ -1,0 +1,98 @@
+package gather
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// network fills in the host's addresses, interfaces and routes.
+func (g *gatherer) network(f *facts.Host) {
+	links, err := dump(netlink.LinkList)
+	if err != nil {
+		g.recordError(fmt.Errorf("listing network interfaces: %w", err))
+		return
+	}
+	routes, err := dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
+	if err != nil {
+		g.recordError(fmt.Errorf("listing routes: %w", err))
+		return
+	}
+	f.Addresses, f.Interfaces, err = addresses(links, routes)
+	g.recordError(err)
+	// An incomplete list can only hide a warning, so it is no reason to fail the host.
+	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	f.Networks = networks(links, all, routes)
+}
+
+// clusterLinks matches the interfaces of flannel, Calico, Cilium, kube-proxy, kube-router and node-local DNS caches.
+var clusterLinks = regexp.MustCompile(
+	`^(cni0$|flannel|cali|tunl0$|kube-|nodelocaldns$|cilium_|lxc([0-9a-f]{12}|_health)$)|\.cali(co)?$|^wg-v6\.cali`)
+
+const (
+	// felixProtocol marks the routes that Calico's Felix creates (its setting deviceRouteProtocol).
+	felixProtocol = 80
+	// defaultRouteBits is the longest prefix that counts as a default route: VPNs use two /1 routes, or 2000::/3.
+	defaultRouteBits = 3
+	// maxSimilarNetworks limits the addresses, and the routes, that have the same prefix length. A node can have a
+	// route to each of 5,000 other nodes, and those must not crowd out the rest.
+	maxSimilarNetworks = 32
+)
+
+// networks returns the addresses and routes that belong to the host and not to a cluster.
+func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.Route) []facts.Network {
+	byIndex := map[int]netlink.Link{}
+	for _, l := range links {
+		byIndex[l.Attrs().Index] = l
+	}
+	type class struct {
+		route      bool
+		bits, size int
+	}
+	var list []facts.Network
+	count := map[class]int{}
+	add := func(n facts.Network, index int) {
+		if l := byIndex[index]; l != nil {
+			n.Link, n.Physical = l.Attrs().Name, slices.Contains([]string{"device", "bond", "vlan"}, l.Type())
+		}
+		c := class{n.Route, n.Prefix.Bits(), n.Prefix.Addr().BitLen()}
+		if n.Prefix.Addr().IsGlobalUnicast() && !clusterLinks.MatchString(n.Link) && count[c] < maxSimilarNetworks {
+			count[c]++
+			list = append(list, n)
+		}
+	}
+	for _, a := range addresses {
+		add(facts.Network{Prefix: prefixOf(a.IPNet)}, a.LinkIndex)
+	}
+	for _, r := range routes {
+		to := prefixOf(r.Dst)
+		// The kernel's own routes only repeat the addresses.
+		if to.Bits() <= defaultRouteBits || r.Protocol == unix.RTPROT_KERNEL || r.Protocol == unix.RTPROT_BIRD ||
+			r.Protocol == felixProtocol {
+			continue
+		}
+		if len(r.MultiPath) > 0 {
+			r.Gw, r.LinkIndex = r.MultiPath[0].Gw, r.MultiPath[0].LinkIndex
+		}
+		gateway, _ := netip.AddrFromSlice(r.Gw)
+		add(facts.Network{Prefix: to, Route: true, Gateway: gateway.Unmap()}, r.LinkIndex)
+	}
+	return list
+}
+
+// prefixOf converts n without masking its address. It returns the zero prefix for nil.
+func prefixOf(n *net.IPNet) netip.Prefix {
+	if n == nil {
+		return netip.Prefix{}
+	}
+	a, _ := netip.AddrFromSlice(n.IP)
+	bits, _ := n.Mask.Size()
+	return netip.PrefixFrom(a.Unmap(), bits)
+}
