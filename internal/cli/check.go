@@ -22,6 +22,8 @@ func newCheck(deps dependencies) *cobra.Command {
   - fsync latency of etcd's disks, against etcd's documented limit
   - clock skew, name servers and duplicate IP addresses
   - the path MTU between hosts, and ports in use
+  - addresses, routes and name servers that overlap the Pod or Service CIDRs
+  - host files that override kernel parameters or disable modules
   - whether anything blocks the plan
   - each store in backup.s3: control plane hosts write, read and delete a test object
 

@@ -15,8 +15,10 @@ func newDoctor(deps dependencies) *cobra.Command {
 		Use:   "doctor [FILE]",
 		Short: "Find out why a cluster is unhealthy",
 		Long: `Runs the checks of "kubewright status" and "kubewright check", compares the hosts with the cluster
-file, and reads their kernel logs. It then lists the likely causes, most fundamental first, each with its evidence,
-the symptoms it may explain, and a fix.
+file, and reads their kernel logs, etcd's logs and, if Pod traffic is lost, their firewall rules. It then lists
+the causes, most fundamental first, each with its evidence, the symptoms that it explains, and a fix. It links a
+cause to a symptom only with evidence. Other problems are listed as "cause unknown", and other measurements as
+observations.
 
 It detects:
   - unreachable hosts and clock skew
@@ -28,14 +30,18 @@ It detects:
   - missing kernel modules and missing images
   - unresponsive name servers
   - Pods that cannot reach other nodes, Services or DNS
+  - dead webhooks, unavailable APIs and stale leader leases
+  - corrupt runtime stores, and exhausted or duplicate Pod addresses
+  - host files that override kernel settings or a service's flags
+  - host networks that overlap the Pod or Service CIDRs
   - configuration drift
 
 It takes no locks and changes no configuration. It runs the same disk and network tests as "kubewright check". Exits
 with 0 if the cluster is healthy, and with 1 otherwise.
 
 With --output json, it prints one object with the fields cluster, time, well (true if healthy), causes (name, title,
-hosts, evidence, remedy, explains), unexplained, drift, kernel, status and checks. The last two contain the output
-of "kubewright status" and "kubewright check".`,
+hosts, evidence, remedy, explains), observations (like causes), unexplained, drift, kernel, status and checks. The
+last two contain the output of "kubewright status" and "kubewright check".`,
 		Example: "  kubewright doctor\n  kubewright doctor prod.yaml --output json | jq .causes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

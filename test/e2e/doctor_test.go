@@ -73,7 +73,8 @@ func (o operator) checkPreflight(t *testing.T) {
 	}
 }
 
-// diagnosed runs doctor and expects each of the causes, which maps a cause to an affected host.
+// diagnosed runs doctor and expects each of the causes, which maps a cause to an affected host. A cause that has no
+// symptom yet counts as well, as an observation.
 func (o operator) diagnosed(t *testing.T, causes map[string]string) doctor.Diagnosis {
 	t.Helper()
 	r := o.run(t, "doctor", "--output", "json")
@@ -83,7 +84,7 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) doctor.Diagn
 	}
 	o.ran.add("doctor") // Its main use is to find a cause, which exits with 1.
 	for cause, host := range causes {
-		if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
+		if !slices.ContainsFunc(slices.Concat(d.Causes, d.Observations), func(c doctor.Cause) bool {
 			return c.Name == cause && slices.Contains(c.Hosts, host)
 		}) {
 			t.Errorf("doctor does not report for %s the cause %s:\n%s", host, cause, r.stdout)

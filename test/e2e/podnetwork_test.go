@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
@@ -51,7 +52,12 @@ func (o operator) breakPodNetwork(t *testing.T) {
 		"nft 'add chain inet site forward { type filter hook forward priority 10; }' && "+
 		`nft 'add rule inet site forward ip saddr 10.244.0.0/16 oifname "flannel.1" drop'`)
 	said(o.podNetwork(t), plan.KindPodFirewall)
-	o.diagnosed(t, map[string]string{"a firewall keeps Pods from other nodes": node})
+	d := o.diagnosed(t, map[string]string{"a firewall keeps Pods from other nodes": node})
+	if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
+		return len(c.Explains) > 0 && strings.Contains(c.Evidence[0].Text, "table inet site, chain forward: ")
+	}) {
+		t.Errorf("doctor does not name the firewall rule as a cause: %+v", d.Causes)
+	}
 	if r := o.run(t, "apply", "--yes"); r.code != 1 ||
 		!strings.Contains(r.lastError(), node+": Pods on this node cannot reach Pods on ") {
 		t.Errorf("apply exits with %d and says:\n%s", r.code, r.stderr)

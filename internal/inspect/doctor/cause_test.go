@@ -109,7 +109,7 @@ func TestMissingImage(t *testing.T) {
 		name   string
 		found  resource.Observed
 		action plan.Action
-		want   string // the expected cause, in addition to the slow disk
+		want   string // the expected cause or observation
 		is     bool   // whether the expected cause explains the failing Pod
 	}{
 		{"one is missing", resource.Observed{State: resource.Present}, plan.Update, missing, true},
@@ -126,9 +126,9 @@ func TestMissingImage(t *testing.T) {
 			m.change("cp2", "images", plan.ResourceChange{Resource: images.ID(), Action: c.action,
 				Changes: images.Diff(c.found)})
 			d := m.survey().diagnosis(recordedStatus(t, "no-containers"))
-			if len(d.Causes) != 2 || d.Causes[1].Name != c.want || (len(d.Causes[1].Explains) == 1) != c.is {
-				t.Errorf("got causes %+v; want the second to be %s, explaining the Pod: %t", d.Causes, c.want,
-					c.is)
+			got := append(d.Causes, d.Observations[1:]...) // the first observation is the slow disk
+			if len(got) != 1 || got[0].Name != c.want || (len(got[0].Explains) == 1) != c.is {
+				t.Errorf("got %+v; want %s, explaining the Pod: %t", got, c.want, c.is)
 			}
 		})
 	}
@@ -138,8 +138,7 @@ func TestDoctorNamesStaleData(t *testing.T) {
 	m := newMeasured(t)
 	m.syncs["cp3"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
 	causes := m.survey().diagnosis(recordedStatus(t, "stale-data")).Causes
-	if len(causes) != 2 || causes[0].Name != "an etcd member has stale data" || len(causes[0].Explains) != 2 ||
-		len(causes[1].Explains) > 0 {
+	if len(causes) != 1 || causes[0].Name != "an etcd member has stale data" || len(causes[0].Explains) != 2 {
 		t.Errorf("got %+v; want stale data to explain both crashes, and the slow disk none", causes)
 	}
 }
@@ -147,7 +146,6 @@ func TestDoctorNamesStaleData(t *testing.T) {
 // If the network has a single fault, doctor reports exactly that cause.
 func TestPodNetworkCauses(t *testing.T) {
 	for name, fault := range map[string]string{
-		"a firewall keeps Pods from other nodes": "pod-firewall",
 		"Services do not work on some nodes":     "no-services",
 		"the cluster's DNS does not answer Pods": "no-dns",
 	} {

@@ -119,7 +119,7 @@ func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
 // RunChecks runs all preflight checks. It takes no locks and changes no host. It also plans the apply operation, unless
 // noPlan gives a reason why that is impossible.
 func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Checks, error) {
-	v, err := survey(ctx, s, apply, noPlan)
+	v, err := survey(ctx, s, apply, noPlan, func(v1alpha1.Host) []resource.Report { return nil })
 	if err != nil {
 		return Checks{}, err
 	}
@@ -128,7 +128,7 @@ func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, n
 
 // survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
 func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string,
-	extra ...resource.Report) (surveyResult, error) {
+	extra func(v1alpha1.Host) []resource.Report) (surveyResult, error) {
 	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
 	v.cluster, v.all = inventory.WithInternalAddresses(s.Cluster(), v.hosts), all.Declared()
@@ -145,7 +145,7 @@ func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPl
 		client, err := s.Fleet().Connected(limited, h.Name)
 		var found resource.Found
 		if err == nil {
-			found, err = client.Look(limited, append(v.measurements(*h), extra...))
+			found, err = client.Look(limited, append(extra(*h), v.measurements(*h)...))
 		}
 		mu.Lock()
 		defer mu.Unlock()

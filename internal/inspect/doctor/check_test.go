@@ -77,7 +77,7 @@ func (m *measured) survey() *surveyResult {
 		if _, answered := m.hosts[name]; !answered {
 			continue
 		}
-		var f resource.Found
+		f := m.found[name]
 		add := func(id resource.ID, v any) {
 			if m.failed[name] == id {
 				f.Add(id, nil, errors.New("the disk hangs"))
@@ -104,6 +104,13 @@ func (m *measured) survey() *surveyResult {
 		m.found[name] = f
 	}
 	return &m.surveyResult
+}
+
+// report sets the result of a further report on a host.
+func (m *measured) report(host string, r resource.Report, result any) {
+	f := m.found[host]
+	f.Add(r.ID(), result, nil)
+	m.found[host] = f
 }
 
 // change adds resource changes on a host to the plan.
@@ -334,7 +341,7 @@ func TestClocks(t *testing.T) {
 			if got != c.want {
 				t.Errorf("check reports %s; want %s", got, c.want)
 			}
-			if cause := slices.ContainsFunc(d.Causes,
+			if cause := slices.ContainsFunc(d.Observations,
 				func(c Cause) bool { return c.Name == "clocks are off" }); cause != c.cause {
 				t.Errorf("doctor reports clock skew: %t; want %t", cause, c.cause)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/config/sizing"
@@ -42,6 +43,8 @@ const (
 	checkProcessor = "processors"
 	checkMemory    = "memory"
 	checkPlan      = "plan"
+	checkOverlap   = "CIDR overlap"
+	checkOverride  = "kernel settings"
 )
 
 // checks evaluates the measurements and returns the results of all preflight checks. It has no side effects.
@@ -435,14 +438,18 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 }
 
 // planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
-// checks the clocks.
+// checks the clocks, the CIDRs and the kernel settings.
 func (v *surveyResult) planChecks() []Check {
 	if v.plan == nil {
-		clocks := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
+		problems := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
+		problems = append(problems, preflight.Overlaps(v.cluster, v.hosts)...)
+		for _, h := range v.cluster.Hosts {
+			problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
+		}
 		c := fail("", 0, v.noPlan,
 			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
 		c[0].Name = checkPlan
-		return append(problemChecks(clocks), c...)
+		return append(problemChecks(problems), c...)
 	}
 	list := problemChecks(v.plan.Problems)
 	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, what string) {
@@ -477,11 +484,15 @@ func problemChecks(problems []plan.Finding) []Check {
 		if p.Severity == plan.SeverityError {
 			c.Outcome = Fail
 		}
-		if p.Kind == plan.KindClock || p.Kind == plan.KindClockSync {
+		switch p.Kind {
+		case plan.KindClock, plan.KindClockSync:
 			c.Name = checkClock
-		}
-		if p.Kind == plan.KindPorts {
+		case plan.KindPorts:
 			c.Name = checkPorts
+		case plan.KindOverlap:
+			c.Name = checkOverlap
+		case plan.KindOverride:
+			c.Name = checkOverride
 		}
 		c.Severity = "" // a check has an outcome instead of a severity
 		list = append(list, c)

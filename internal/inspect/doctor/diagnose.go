@@ -10,16 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// Diagnosis lists the problems of a cluster and their likely causes. Its JSON fields are stable; new ones may be added.
+// Diagnosis lists the problems of a cluster and their causes. Its JSON fields are stable; new ones may be added.
 type Diagnosis struct {
 	// Cluster is the name of the cluster.
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
 	// Healthy is true if there are no errors. Warnings do not count.
 	Healthy bool `json:"well"`
-	// Causes is sorted with the most fundamental cause first, because it may lead to the others.
+	// Causes lists the faults that are errors themselves, or that evidence links to a finding. The most fundamental
+	// cause is first.
 	Causes []Cause `json:"causes"`
-	// Unexplained lists the findings that no cause explains.
+	// Observations lists the faults that were measured, but that no evidence links to a finding.
+	Observations []Cause `json:"observations"`
+	// Unexplained lists the errors whose cause is unknown, and the warnings.
 	Unexplained []plan.Finding `json:"unexplained"`
 	// Status and Checks hold all the data on which the diagnosis is based.
 	Status status.Status `json:"status"`
@@ -34,7 +37,7 @@ type Diagnosis struct {
 	Kernel map[string][]kernel.Complaint `json:"kernel,omitempty"`
 }
 
-// Cause is a possible reason why a cluster is unhealthy.
+// Cause is a fault of a known type, with its evidence.
 type Cause struct {
 	// Name is a stable identifier, such as "clocks are off". Title, if set, is the term that users would search for,
 	// such as "clock skew".
@@ -46,7 +49,7 @@ type Cause struct {
 	Evidence []Evidence `json:"evidence"`
 	// Remedy tells the user how to fix the cause.
 	Remedy string `json:"remedy"`
-	// Explains lists the findings that probably result from this cause.
+	// Explains lists the findings that evidence links to this cause.
 	Explains []plan.Finding `json:"explains,omitempty"`
 }
 
@@ -71,15 +74,15 @@ type Drift struct {
 // kernelHours is how many hours of the kernel log are searched.
 const kernelHours = 6
 
-// Diagnose collects the same data as the status and the preflight checks, plus the errors in kernel logs, and
-// determines the likely causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan
+// Diagnose collects the same data as the status and the preflight checks, plus the evidence in logs and firewall rules,
+// and determines the causes. It takes no locks and changes nothing. It also plans the apply operation, unless noPlan
 // gives a reason why that is impossible.
 func Diagnose(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string) (Diagnosis, error) {
 	health, err := status.Collect(ctx, s)
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	v, err := survey(ctx, s, apply, noPlan, kernelLog)
+	v, err := survey(ctx, s, apply, noPlan, witnessReports(s, health))
 	if err != nil {
 		return Diagnosis{}, err
 	}

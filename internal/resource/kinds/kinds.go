@@ -90,7 +90,7 @@ var probeKinds = kindsOf[resource.Probe](
 var reportKinds = kindsOf[resource.Report](
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
-	kernel.ConflictsReport{},
+	kernel.ConflictsReport{}, kernel.DropRulesReport{},
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubenode.DrainsReport{},

@@ -65,6 +65,7 @@ func TestReportsTravel(t *testing.T) {
 		kernel.RoomReport{Dirs: []string{"/"}}, kernel.ListenersReport{},
 		kernel.NameServersReport{Servers: []string{"192.0.2.1"}},
 		kernel.PathsReport{To: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
+		kernel.DropRulesReport{Ranges: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Ports: []int{8472}},
 		kernel.ConflictsReport{Own: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
 		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Restricted: []string{"shop"},
 			Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),

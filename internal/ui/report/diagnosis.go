@@ -4,84 +4,99 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
-// These constants limit the number of lines that doctor prints for each likely cause.
-const (
-	maxEvidence = 6
-	maxExplains = 6
-)
+// maxDiagnosisLines limits each list of evidence, symptoms or checks that doctor prints.
+const maxDiagnosisLines = 6
 
-// Diagnosis prints the likely causes, followed by unexplained problems and checks that could not be run.
+// Diagnosis prints the causes, followed by the problems whose cause is unknown, the warnings, the observations, and the
+// checks that could not be run.
 func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
-	var text strings.Builder
-	line := func(indent int, format string, args ...any) {
-		s := fmt.Sprintf(format, args...)
-		pad := strings.Repeat(" ", indent)
-		fmt.Fprintf(&text, "%s%s\n", pad, strings.ReplaceAll(s, "\n", "\n  "+pad))
-	}
+	t := diagnosisText{cluster: d.Cluster}
 	switch {
-	case d.Healthy && len(d.Causes) == 0 && len(d.Unknown) > 0:
-		line(0, "%s appears healthy, but some checks could not be run.", d.Cluster)
-	case d.Healthy && len(d.Causes) == 0:
-		line(0, "%s is healthy, and no risks were found.", d.Cluster)
+	case d.Healthy && len(d.Unknown) > 0:
+		t.line(0, d.Cluster+" appears healthy, but some checks could not be run.")
+	case d.Healthy && len(d.Causes)+len(d.Observations)+len(d.Unexplained) == 0:
+		t.line(0, d.Cluster+" is healthy, and no risks were found.")
 	case d.Healthy:
-		line(0, "%s is healthy. Risks:", d.Cluster)
+		t.line(0, d.Cluster+" is healthy.")
 	case len(d.Causes) == 0:
-		line(0, "%s is unhealthy, and none of the known causes was found.", d.Cluster)
+		t.line(0, d.Cluster+" is unhealthy.")
 	default:
-		line(0, "%s is unhealthy. Likely causes, most fundamental first:", d.Cluster)
+		t.line(0, d.Cluster+" is unhealthy. Causes, most fundamental first:")
 	}
 	for i, c := range d.Causes {
-		line(0, "")
-		line(0, "%d. %s", i+1, cmp.Or(c.Title, c.Name))
-		for n, e := range c.Evidence {
-			if more := len(c.Evidence) - n; n >= maxEvidence && more > 1 {
-				line(3, "and %d more", more)
-				break
-			}
-			line(3, "%s: %s", cmp.Or(e.Host, d.Cluster), e.Text)
-		}
-		line(3, "Fix: %s.", c.Remedy)
-		if len(c.Explains) > 0 {
-			line(3, "This may explain:")
-		}
-		for n, f := range c.Explains {
-			if more := len(c.Explains) - n; n >= maxExplains && more > 1 {
-				line(5, "and %d more", more)
-				break
-			}
-			line(5, "%s: %s", cmp.Or(f.Host, d.Cluster), f.Message)
-		}
+		t.line(0, "")
+		t.cause(fmt.Sprintf("%d. ", i+1), c)
 	}
-	if len(d.Unexplained) > 0 && len(d.Causes) > 0 {
-		line(0, "")
-		line(0, "Other problems, with no known cause:")
-	} else if len(d.Unexplained) > 0 {
-		line(0, "")
+	t.findings("Problems, cause unknown:", plan.SeverityError, d.Unexplained)
+	t.findings("Warnings:", plan.SeverityWarning, d.Unexplained)
+	if len(d.Observations) > 0 {
+		t.heading("Observations (no evidence links them to a problem):")
 	}
-	for _, f := range d.Unexplained {
-		_ = showFinding(&text, d.Cluster, f) // writing to memory cannot fail
+	for _, c := range d.Observations {
+		t.cause(" - ", c)
 	}
 	if len(d.Unknown) > 0 {
-		line(0, "")
-		line(0, "Could not be checked:")
+		t.heading("Could not be checked:")
 	}
-	for n, u := range d.Unknown {
-		if more := len(d.Unknown) - n; n >= maxEvidence && more > 1 {
-			line(2, "and %d more", more)
-			break
-		}
-		line(2, "%s: %s: %s", cmp.Or(u.Host, d.Cluster), titleOf(u.Name), u.Message)
-	}
+	t.list(2, len(d.Unknown), func(i int) (string, string) {
+		return d.Unknown[i].Host, titleOf(d.Unknown[i].Name) + ": " + d.Unknown[i].Message
+	})
 	if !d.Healthy {
-		line(0, "")
-		line(0, "To read a component's log, run \"kubewright logs HOST COMPONENT\". To collect diagnostics for a "+
+		t.heading("To read a component's log, run \"kubewright logs HOST COMPONENT\". To collect diagnostics for a " +
 			"bug report, run \"kubewright support-bundle\".")
 	}
-	_, err := io.WriteString(out, text.String())
+	_, err := io.WriteString(out, t.String())
 	return err
+}
+
+type diagnosisText struct {
+	strings.Builder
+	cluster string
+}
+
+func (t *diagnosisText) line(indent int, text string) {
+	pad := strings.Repeat(" ", indent)
+	t.WriteString(pad + strings.ReplaceAll(text, "\n", "\n  "+pad) + "\n")
+}
+
+func (t *diagnosisText) heading(text string) { t.WriteString("\n" + text + "\n") }
+
+// list writes the first few of n items, each with its host.
+func (t *diagnosisText) list(indent, n int, item func(int) (host, text string)) {
+	for i := range n {
+		if more := n - i; i >= maxDiagnosisLines && more > 1 {
+			t.line(indent, fmt.Sprintf("and %d more", more))
+			return
+		}
+		host, text := item(i)
+		t.line(indent, cmp.Or(host, t.cluster)+": "+text)
+	}
+}
+
+func (t *diagnosisText) cause(bullet string, c doctor.Cause) {
+	t.line(0, bullet+cmp.Or(c.Title, c.Name))
+	t.list(3, len(c.Evidence), func(i int) (string, string) { return c.Evidence[i].Host, c.Evidence[i].Text })
+	t.line(3, "Fix: "+c.Remedy+".")
+	if len(c.Explains) > 0 {
+		t.line(3, "This explains:")
+	}
+	t.list(5, len(c.Explains), func(i int) (string, string) { return c.Explains[i].Host, c.Explains[i].Message })
+}
+
+// findings writes the findings of one severity under a heading.
+func (t *diagnosisText) findings(heading string, severity plan.Severity, all []plan.Finding) {
+	list := slices.DeleteFunc(slices.Clone(all), func(f plan.Finding) bool { return f.Severity != severity })
+	if len(list) > 0 {
+		t.heading(heading)
+	}
+	for _, f := range list {
+		_ = showFinding(t, t.cluster, f) // writing to memory cannot fail
+	}
 }
