@@ -246,6 +246,9 @@ tests:
   - name: TestEtcdWithUsers
     needs: [bundles]
     covers: [etcd, test/e2e/etcd_test.go]
+  - name: TestHostTrouble
+    needs: [bundles]
+    covers: [engine, hosts, test/e2e/hosttrouble_test.go, test/e2e/doctor_test.go]
   - name: TestNodeTrouble
     needs: [bundles]
     covers: [engine, nodes, network, test/e2e/sequence_test.go, test/e2e/podnetwork_test.go,
