@@ -18,7 +18,7 @@ func pod(name, uid string) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name, UID: types.UID(uid)}}
 }
 
-func podRef(name string) kube.Ref {
+func PodRef(name string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "a", Name: name}
 }
 
@@ -67,7 +67,7 @@ func TestEvict(t *testing.T) {
 				kube.BudgetCause(err) != c.cause {
 				t.Errorf("error %v, budget cause %q", err, kube.BudgetCause(err))
 			}
-			if gone := a.Object(podRef(c.pod.Name)) == nil; gone != c.gone {
+			if gone := a.Object(PodRef(c.pod.Name)) == nil; gone != c.gone {
 				t.Errorf("the Pod is gone: %t", gone)
 			}
 			if r := a.Requests(); !slices.Equal(r, []string{"POST /api/v1/namespaces/a/pods/p/eviction?timeout=15s"}) {
@@ -119,7 +119,7 @@ func TestDeleteNow(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if gone := a.Object(podRef("p")) == nil; gone != c.gone {
+		if gone := a.Object(PodRef("p")) == nil; gone != c.gone {
 			t.Errorf("%s: the Pod is gone: %t", name, gone)
 		}
 	}

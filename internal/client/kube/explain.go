@@ -56,6 +56,9 @@ type subject struct {
 	Metadata metav1.ObjectMeta `json:"metadata"`
 	Status   struct {
 		Conditions []metav1.Condition `json:"conditions"`
+		// Current and Desired are a DaemonSet's numbers of Pods.
+		Current int `json:"currentNumberScheduled"`
+		Desired int `json:"desiredNumberScheduled"`
 	} `json:"status"`
 }
 
@@ -129,9 +132,7 @@ func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 		o := e.InvolvedObject
 		// Kubelets use the node's name as its UID.
 		same := o.Kind == s.ref.Kind && o.Name == s.ref.Name && (o.UID == s.Metadata.UID || string(o.UID) == o.Name)
-		// Healthy kubelets report these two at every start.
-		routine := e.Reason == "InvalidDiskCapacity" || e.Reason == "CgroupV1"
-		if same && !routine && now.Sub(lastSeen(e)) <= eventAge {
+		if same && s.explains(e.Reason) && now.Sub(lastSeen(e)) <= eventAge {
 			recent = append(recent, e)
 		}
 	}
@@ -144,6 +145,19 @@ func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 		}
 	}
 	return quotes[:min(len(quotes), maxEventQuotes)]
+}
+
+// explains reports whether events with the given reason can add to what the object's status shows.
+func (s *subject) explains(reason string) bool {
+	switch reason {
+	case "InvalidDiskCapacity", "CgroupV1": // healthy kubelets report these at every start
+		return false
+	case "BackOff", "FailedScheduling": // a Pod's status shows these for as long as they apply
+		return false
+	case "FailedCreate": // likewise, except for a DaemonSet, which has no conditions
+		return s.Status.Current < s.Status.Desired
+	}
+	return true
 }
 
 // lastSeen returns the time of an event's latest occurrence. The two event APIs store it in different fields.
@@ -159,7 +173,7 @@ func lastSeen(e *corev1.Event) time.Time {
 func appendQuotes(why string, quotes []quote) string {
 	added := 0
 	for _, q := range quotes {
-		// A ReplicaSet's event repeats its condition with this prefix.
+		// Without this prefix of controllers, the message is the one that a dry run returns.
 		message := OneLine(strings.TrimPrefix(q.message, "Error creating: "))
 		if added == maxQuotes || strings.Contains(why, message) || strings.Contains(why, q.message) {
 			continue

@@ -91,7 +91,11 @@ func RefOf(u *unstructured.Unstructured) Ref {
 // NodeRef returns the reference to a Node.
 func NodeRef(name string) Ref { return Ref{APIVersion: "v1", Kind: "Node", Name: name} }
 
-func podRef(namespace, name string) Ref { return Ref{"v1", "Pod", namespace, name} }
+// NamespaceRef returns the reference to a Namespace.
+func NamespaceRef(name string) Ref { return Ref{APIVersion: "v1", Kind: "Namespace", Name: name} }
+
+// PodRef returns the reference to a Pod.
+func PodRef(namespace, name string) Ref { return Ref{"v1", "Pod", namespace, name} }
 
 // NameOf returns the namespace and name of a namespaced object: "default/web-1".
 func NameOf(o metav1.Object) string { return o.GetNamespace() + "/" + o.GetName() }

@@ -272,7 +272,7 @@ func (c *Client) DeleteGracefully(ctx context.Context, pod *corev1.Pod) error {
 }
 
 func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64) error {
-	r := podRef(pod.Namespace, pod.Name)
+	r := PodRef(pod.Namespace, pod.Name)
 	api, err := c.resource(r)
 	if err != nil {
 		return err
@@ -289,17 +289,28 @@ func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64)
 
 // Evict requests the graceful eviction of the given instance of a Pod. If a PodDisruptionBudget blocks it, the error
 // has a BudgetCause. It is not an error if the Pod is gone or was replaced by another with the same name.
-func (c *Client) Evict(ctx context.Context, pod *corev1.Pod) error {
-	r := podRef(pod.Namespace, pod.Name)
+func (c *Client) Evict(ctx context.Context, pod *corev1.Pod) error { return c.evict(ctx, pod, false) }
+
+// EvictDryRun returns the error that Evict would return, and changes nothing.
+func (c *Client) EvictDryRun(ctx context.Context, pod *corev1.Pod) error {
+	return c.evict(ctx, pod, true)
+}
+
+func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error {
+	r := PodRef(pod.Namespace, pod.Name)
 	api, err := c.resource(r)
 	if err != nil {
 		return err
 	}
+	create, deletion := metav1.CreateOptions{}, map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
+	if dryRun { // webhooks with side effects read either of the two options
+		create.DryRun, deletion["dryRun"] = []string{metav1.DryRunAll}, []any{metav1.DryRunAll}
+	}
 	answer, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,
 			"name": r.Name},
-		"deleteOptions": map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}},
-	}}, metav1.CreateOptions{}, eviction)
+		"deleteOptions": deletion,
+	}}, create, eviction)
 	// For a Pod with several budgets, the API reports the failure with a successful HTTP status (Create in
 	// pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37).
 	if err == nil && answer.GetKind() == "Status" {

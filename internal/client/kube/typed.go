@@ -56,7 +56,7 @@ func (c *Client) EachNode(ctx context.Context, fields string, do func(*corev1.No
 
 // Pods returns the Pods in a namespace that match a label selector ("a=b,c=d").
 func (c *Client) Pods(ctx context.Context, namespace, labels string, f Freshness) ([]*corev1.Pod, error) {
-	l, err := list[corev1.Pod](ctx, c, podRef(namespace, ""),
+	l, err := list[corev1.Pod](ctx, c, PodRef(namespace, ""),
 		metav1.ListOptions{LabelSelector: labels, ResourceVersion: f.resourceVersion()})
 	return l.Items, err
 }
@@ -64,13 +64,13 @@ func (c *Client) Pods(ctx context.Context, namespace, labels string, f Freshness
 // PodsOn returns the Pods of all namespaces that are bound to a node. The server filters them, because a cluster may
 // have a hundred thousand others.
 func (c *Client) PodsOn(ctx context.Context, node string) ([]*corev1.Pod, error) {
-	l, err := list[corev1.Pod](ctx, c, podRef("", ""), metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	l, err := list[corev1.Pod](ctx, c, PodRef("", ""), metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 	return l.Items, err
 }
 
 // EachPod is like EachNode for the Pods of all namespaces. A field selector looks like "status.phase=Running".
 func (c *Client) EachPod(ctx context.Context, fields string, do func(*corev1.Pod)) error {
-	return each(ctx, c, podRef("", ""), fields, do)
+	return each(ctx, c, PodRef("", ""), fields, do)
 }
 
 // Budgets returns the PodDisruptionBudgets of all namespaces.

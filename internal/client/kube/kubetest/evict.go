@@ -57,7 +57,9 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 		object := (&unstructured.Unstructured{Object: a.objects[of]}).DeepCopy().Object
 		merge(object, map[string]any{
 			"status": map[string]any{"disruptionsAllowed": int64(b.Status.DisruptionsAllowed - 1)}})
-		a.store(of, object)
+		if len(options.DryRun) == 0 {
+			a.store(of, object)
+		}
 	}
 	if _, failure := a.remove(ref, pod, options); failure != nil {
 		return nil, failure
@@ -92,6 +94,9 @@ func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOp
 	if p := options.Preconditions; p != nil && p.UID != nil && *p.UID != u.GetUID() {
 		return nil, &Failure{Code: http.StatusConflict, Reason: metav1.StatusReasonConflict,
 			Message: "the UID in the precondition does not match"}
+	}
+	if len(options.DryRun) > 0 {
+		return there, nil
 	}
 	grace, takes, _ := unstructured.NestedInt64(u.Object, "spec", "terminationGracePeriodSeconds")
 	if options.GracePeriodSeconds != nil {
