@@ -251,7 +251,8 @@ func (l Loop) event(v event.Event) {
 func hasPermanentFailure(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
 		_, lost := errors.AsType[*agent.LostError](f.Err)
-		return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
+		_, forNow := errors.AsType[run.BlockedForNowError](f.Err)
+		return !lost && !forNow && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
 			!errors.Is(f.Err, run.ErrUnsafe)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ func Ensure(ctx context.Context, env *Env, r Resource) error {
 	case err != nil:
 		return err
 	case before.Blocked != "":
-		return BlockedError{before.Blocked}
+		return before.Refusal()
 	case len(r.Diff(before)) == 0:
 		return nil
 	}
@@ -153,8 +154,21 @@ type Observed struct {
 	Remedy  string `json:"remedy,omitempty"`
 	// Blocked explains why the resource cannot be applied on this host, and what to do. Apply is not called.
 	Blocked string `json:"blocked,omitempty"`
+	// Temporary is set if the cause of Blocked may end by itself. A step that has already started then retries.
+	Temporary bool `json:"temporary,omitempty"`
 	// Pending lists the triggering resources that changed after this resource was last applied.
 	Pending []ID `json:"pending,omitempty"`
+}
+
+// Refusal returns the error for a blocked resource, or nil if it is not blocked.
+func (o Observed) Refusal() error {
+	switch {
+	case o.Blocked == "":
+		return nil
+	case o.Temporary:
+		return TransientError{Err: errors.New(o.Blocked)}
+	}
+	return BlockedError{o.Blocked}
 }
 
 // MaxText is the size limit in bytes for text that is shown to users.

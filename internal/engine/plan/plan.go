@@ -70,7 +70,9 @@ type StepChange struct {
 	Unknown []Remark `json:"unknown,omitempty"`
 	// Blocked lists the resources that cannot be applied.
 	Blocked []Remark `json:"blocked,omitempty"`
-	Notes   []Remark `json:"notes,omitempty"`
+	// BlockedForNow is set if the first blocked resource may become applicable without the user's help.
+	BlockedForNow bool     `json:"-"`
+	Notes         []Remark `json:"notes,omitempty"`
 }
 
 // Disturbs reports whether the step stops something that is running.
@@ -239,6 +241,7 @@ func compare(s Step, all Observation) StepChange {
 			c.Unknown = append(c.Unknown, Remark{id, o.Reason})
 			continue
 		case seen && o.Blocked != "":
+			c.BlockedForNow = c.BlockedForNow || o.Temporary && len(c.Blocked) == 0
 			c.Blocked = append(c.Blocked, Remark{id, o.Blocked})
 			continue
 		}

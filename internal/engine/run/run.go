@@ -185,6 +185,10 @@ type stepUpdate struct {
 // ErrUnknown is the error of a step that did not start because one of its resources could not be observed.
 var ErrUnknown = errors.New("current state is unknown")
 
+// BlockedForNowError is the error of a step that is blocked by a fault that other steps may repair, such as an
+// admission webhook whose node is down.
+type BlockedForNowError struct{ error }
+
 // ErrHostLost is the error of a step that waits for a host with which the run has lost contact.
 var ErrHostLost = errors.New("became unreachable")
 
@@ -244,6 +248,9 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		case c == nil:
 		case len(c.Blocked) > 0:
 			n.state, n.err = failed, fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
+			if c.BlockedForNow {
+				n.err = BlockedForNowError{n.err}
+			}
 		case len(c.Unknown) > 0:
 			n.state, n.err = failed, fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
 		case c.Work():

@@ -71,7 +71,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 		return before, false, err
 	}
 	if before.Blocked != "" {
-		return before, false, resource.BlockedError{Reason: before.Blocked}
+		return before, false, before.Refusal()
 	}
 	pending, err := a.owned.Pending(r, boot)
 	if err != nil {
@@ -107,7 +107,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 		return before, true, fmt.Errorf("verifying the result: %w", err)
 	}
 	if now.Blocked != "" {
-		return before, true, resource.BlockedError{Reason: now.Blocked}
+		return before, true, now.Refusal()
 	}
 	if left := r.Diff(now); len(left) > 0 {
 		if e, ok := r.(resource.Explained); ok {
