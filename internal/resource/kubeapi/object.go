@@ -3,8 +3,12 @@ package kubeapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -66,8 +70,8 @@ func (k Object) object() (*unstructured.Unstructured, error) {
 	return u, nil
 }
 
-// Observe runs a dry-run apply, unless nothing can change. It records the changed fields as a list of fieldDiff, and
-// the value "deleted" for an object that is being deleted.
+// Observe runs a dry-run apply, unless nothing can change. It records the changed fields as a list of fieldDiff. It
+// blocks a change that the API would reject, that conflicts with another object, or that removes irreplaceable Pods.
 func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	want, err := k.object()
 	if err != nil {
@@ -81,7 +85,7 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 	for range compareAttempts {
-		o, same, err := k.compare(ctx, c, want)
+		o, same, err := k.compare(ctx, c, want, env.Kernel.Now())
 		if err != nil || same {
 			return o, err
 		}
@@ -96,22 +100,29 @@ const compareAttempts = 10
 
 // compare compares the live object with the result of a dry-run apply. The result same is false if the object changed
 // between the two requests.
-func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (o resource.Observed,
-	same bool, err error) {
+func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
+	o resource.Observed, same bool, err error,
+) {
 	live, err := c.Get(ctx, kube.RefOf(want))
 	if kube.IsNotFound(err) {
-		return resource.Observed{State: resource.Absent}, true, nil
+		o, err = k.observeAbsent(ctx, c, want)
+		return o, true, err
 	}
 	if err != nil {
 		return resource.Observed{}, false, k.failed("reading", err)
 	}
 	if live.GetDeletionTimestamp() != nil {
-		return resource.Observed{State: resource.Present, Values: map[string]string{"deleted": "soon"}}, true, nil
+		return observeDeletion(ctx, c, live, now), true, nil
 	}
+	o.State = resource.Present
 	if alreadyApplied(live, want) {
-		return resource.Observed{State: resource.Present}, true, nil
+		o, err = k.guardPods(ctx, c, o, live, live)
+		return o, true, err
 	}
 	trial, err := c.Apply(ctx, want, true)
+	if r := kube.RefusalOf(err); r != nil {
+		return k.refused(ctx, c, o, r), true, nil
+	}
 	if kube.IsInvalid(err) {
 		return resource.Observed{State: resource.Present,
 			Blocked: fmt.Sprintf("%v; to change an immutable field, delete the object with kubectl first",
@@ -121,8 +132,17 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 		return resource.Observed{}, false, k.failed("dry run of applying", err)
 	}
 	// A dry run returns the resource version that it started from.
-	return resource.Observed{State: resource.Present}.WithDetails(objectChanges(live, trial)),
-		live.GetResourceVersion() == trial.GetResourceVersion(), nil
+	if live.GetResourceVersion() != trial.GetResourceVersion() {
+		return o, false, nil
+	}
+	changes := objectChanges(live, trial)
+	if o = o.WithDetails(changes); len(changes) > 0 {
+		if o.Blocked, err = conflict(ctx, c, want); err != nil || o.Blocked != "" {
+			return o, true, err
+		}
+	}
+	o, err = k.guardPods(ctx, c, o, live, trial)
+	return o, true, err
 }
 
 // Diff lists each field that changes. Changes to a Pod template are disruptive because they replace the Pods.
@@ -130,8 +150,8 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
-	if o.Value("deleted") != "" {
-		return []resource.Change{{What: "present", Old: "being deleted", New: "present"}}
+	if o.Value(deletedValue) != "" {
+		return []resource.Change{{What: "present", Old: "being deleted", New: "present", Why: o.Value(delayValue)}}
 	}
 	var changes []resource.Change
 	for _, f := range resource.DetailsOf[[]fieldDiff](o) {
@@ -142,7 +162,10 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 
 // Apply applies the object. If the object is being deleted, it returns a transient error until the deletion is
 // complete.
-func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
+	if why := before.Value(postponedValue); why != "" {
+		return resource.TransientError{Err: errors.New(why)}
+	}
 	want, err := k.object()
 	if err != nil {
 		return err
@@ -155,14 +178,17 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
 		return resource.TransientError{Err: k.failed("applying", err)}
 	}
-	if err != nil {
+	deleted := kube.RefOf(want)
+	switch {
+	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+		deleted = kube.NamespaceRef(want.GetNamespace())
+	case err != nil:
 		return k.failed("applying", err)
+	case now.GetDeletionTimestamp() == nil:
+		return nil
 	}
-	if now.GetDeletionTimestamp() != nil {
-		return resource.TransientError{Err: fmt.Errorf("%s is being deleted; it is re-created once the deletion is complete",
-			k.ID().Name)}
-	}
-	return nil
+	why := deleted.String() + " is being deleted; it is re-created once the deletion is complete"
+	return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), deleted))}
 }
 
 // failed wraps an API error. It omits the response for a rejected Secret, which may quote the Secret's content.

@@ -1,0 +1,128 @@
+package kubeapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Names of an Object's observed values.
+const (
+	// deletedValue is set if the object is being deleted, and delayValue holds what delays the deletion.
+	deletedValue, delayValue = "deleted", "delay"
+	// postponedValue holds the reason why a change must wait although it does not block the plan.
+	postponedValue = "postponed"
+)
+
+// warningTime is the time limit of a dry run that can only result in a warning.
+const warningTime = 2 * time.Second
+
+// observeAbsent checks whether a missing object can be created. A new cluster has nothing that could prevent it.
+func (k Object) observeAbsent(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (
+	o resource.Observed, err error,
+) {
+	o.State = resource.Absent
+	if k.API.New {
+		return o, nil
+	}
+	// Other errors are expected: the object's namespace or kind may be created earlier in the same run.
+	_, err = c.Apply(ctx, want, true)
+	if r := kube.RefusalOf(err); r != nil {
+		return k.refused(ctx, c, o, r), nil
+	}
+	o.Blocked, err = conflict(ctx, c, want)
+	return o, err
+}
+
+// refused blocks an object that admission control rejects.
+func (k Object) refused(ctx context.Context, c *kube.Client, o resource.Observed, r *kube.Refusal) resource.Observed {
+	by := r.String()
+	if k.meta().Kind == secretKind { // the message may quote the content
+		by = r.By()
+	}
+	o.Blocked = "it is rejected by " + by + ". " + c.Remedy(ctx, r, k.meta().Metadata.Namespace)
+	o.Temporary = r.Unreachable
+	return o
+}
+
+// observeDeletion explains what delays the deletion of an object. It blocks a namespace that an unavailable aggregated
+// API keeps from being deleted, because that API may need the Pods that are missing in the namespace.
+func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Unstructured,
+	now time.Time) resource.Observed {
+	delay := c.Explain(ctx, "", now, kube.RefOf(live))
+	o := resource.Observed{State: resource.Present, Values: map[string]string{deletedValue: "soon", delayValue: delay}}
+	if status, _, _ := condition(live, "NamespaceDeletionDiscoveryFailure"); status != "True" {
+		return o
+	}
+	// The condition outlasts its cause by up to a minute. If the list fails, apply waits and quotes the condition.
+	services, _ := c.List(ctx, kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}, "")
+	var names []string
+	for _, s := range services {
+		if status, _, _ := condition(&s, "Available"); status == "False" && len(names) < MaxNames {
+			names = append(names, s.GetName())
+		}
+	}
+	if len(names) > 0 {
+		o.Temporary = true
+		o.Blocked = fmt.Sprintf("it is stuck in Terminating: %s. Repair the unavailable %s, or run: kubectl delete "+
+			"apiservice %s", delay, words.Plural(len(names), "APIService", "APIServices"), strings.Join(names, " "))
+	}
+	return o
+}
+
+// guardPods checks that the new Pods of a workload would be admitted. If not, it prevents a change that removes Pods,
+// and otherwise only warns: creating a missing workload or scaling it removes nothing that a webhook could depend on.
+// The argument trial is the workload after the change.
+func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observed,
+	live, trial *unstructured.Unstructured) (resource.Observed, error) {
+	existing, ready := podCounts(live)
+	removes := existing > 0 && slices.ContainsFunc(resource.DetailsOf[[]fieldDiff](o), fieldDiff.inPodTemplate)
+	if kind := live.GetKind(); kind != "DaemonSet" && kind != "Deployment" || k.API.New && !removes {
+		return o, nil
+	}
+	if !removes {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, warningTime)
+		defer cancel()
+	}
+	r, err := c.ReplacementRefusal(ctx, trial)
+	switch {
+	case err != nil && removes:
+		return o, resource.TransientError{Err: err}
+	case r == nil:
+		return o, nil
+	}
+	remedy := c.Remedy(ctx, r, live.GetNamespace())
+	why := "the change would remove Pods, and their replacements would be rejected by " + r.String() + ". " + remedy
+	if removes && ready > 0 {
+		o.Blocked, o.Temporary = why, r.Unreachable
+		return o, nil
+	}
+	if removes {
+		// The webhook may be down because these Pods are. The step's other objects, such as a corrected ConfigMap, can
+		// still repair the Pods that exist, so only this change waits.
+		o.Values = map[string]string{postponedValue: why}
+	}
+	o.Warning, o.Remedy = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), r), remedy
+	return o, nil
+}
+
+// podCounts returns the numbers of existing and of ready Pods of a DaemonSet or Deployment.
+func podCounts(workload *unstructured.Unstructured) (existing, ready int64) {
+	number := func(field string) int64 {
+		n, _, _ := unstructured.NestedInt64(workload.Object, "status", field)
+		return n
+	}
+	if workload.GetKind() == "DaemonSet" {
+		return number("currentNumberScheduled"), number("numberReady")
+	}
+	return number("replicas"), number("readyReplicas")
+}
