@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/preflight"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 const (
@@ -35,7 +37,7 @@ func (s *Session) preflight(ctx context.Context, v Snapshot, o Preflight) (all, 
 	missing = s.checkPrerequisites(ctx, v.Hosts)
 	all = append(all, missing...)
 	if !o.Confirmed {
-		all = append(all, s.checkNetworkPolicies(ctx)...)
+		all = slices.Concat(all, s.checkNetworkPolicies(ctx), s.runtimeEvictions(ctx, v))
 	}
 	return append(all, s.runtimeUsers(ctx, v)...), missing, nil
 }
@@ -61,6 +63,25 @@ func (s *Session) runtimeUsers(ctx context.Context, v Snapshot) []plan.Finding {
 	var users []string
 	failure := cmp.Or(lost[host], found[host].Get(report.ID(), &users))
 	return preflight.RuntimeUserFindings(users, failure)
+}
+
+// runtimeEvictions warns about what would stop the drains that precede a change of container runtime.
+func (s *Session) runtimeEvictions(ctx context.Context, v Snapshot) []plan.Finding {
+	change, host := preflight.RuntimeUsersQuery(v.Cluster, v.Hosts)
+	if host == "" || len(v.Cluster.Nodes()) < 2 { // an only node is not drained
+		return nil
+	}
+	report := kubenode.EvictionsReport{API: change.API, Nodes: slices.Sorted(maps.Keys(change.Leaves))}
+	found, lost := s.fleet.CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
+	var obstacles []kubenode.Obstacle
+	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
+		return []plan.Finding{{Careful: true, Message: "cannot check whether the nodes can be drained: " + failure}}
+	}
+	var list []plan.Finding
+	for _, o := range obstacles {
+		list = append(list, plan.Finding{Careful: true, Message: o.String(), Remedy: o.Remedy})
+	}
+	return list
 }
 
 // checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster

@@ -88,7 +88,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case container.RuntimeChanged:
 		return present("runtime", k.Runtime), k.Runtime == r.From
 	// These repair actions fix none of the injected faults, so they never have work to do.
-	case container.StaticPodStarted, workload.RolloutNotStalled:
+	case container.StaticPodStarted, workload.RolloutNotStalled, workload.RolloutRetried:
 		return absent, false
 	case container.StaticPodsGone:
 		o := present()

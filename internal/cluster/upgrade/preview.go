@@ -42,7 +42,8 @@ func (v Preview) Reports() map[string][]resource.Report {
 		}
 		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
 		if h.Name == component.Executor(c, v.Hosts) {
-			all[h.Name] = append(all[h.Name], kubenode.DrainsReport{API: apis.API}, kubenode.NodesReport{API: apis.API})
+			all[h.Name] = append(all[h.Name], kubenode.DrainsReport{API: apis.API}, kubenode.NodesReport{API: apis.API},
+				kubenode.EvictionsReport{API: apis.API})
 		}
 	}
 	return all

@@ -36,10 +36,12 @@ func (v Preview) Findings() []plan.Finding {
 			apis       []kubeapi.EndingAPI
 			hindrances []string
 			nodes      []kubenode.NodeFound
+			obstacles  []kubenode.Obstacle
 		)
 		into := map[string]any{
 			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
 			kubenode.DrainsReport{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
+			kubenode.EvictionsReport{}.ID().Kind: &obstacles,
 		}
 		for _, r := range reports[h.Name] {
 			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
@@ -53,9 +55,26 @@ func (v Preview) Findings() []plan.Finding {
 		for _, why := range hindrances {
 			list = append(list, plan.Finding{Careful: true, Message: why})
 		}
-		list = append(append(list, v.diskSpace(h.Name, rooms)...), v.skew(nodes)...)
+		list = slices.Concat(list, v.drainObstacles(obstacles), v.diskSpace(h.Name, rooms), v.skew(nodes))
 	}
 	return append(removedAPIProblems(ending, Minor(v.To)), list...)
+}
+
+// drainObstacles warns about what would stop the drains, which follow the stage without a way back. System Pods that
+// cannot be replaced block the upgrade, unless that stage has begun.
+func (v Preview) drainObstacles(obstacles []kubenode.Obstacle) []plan.Finding {
+	servers := v.Servers()
+	begun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
+	var list []plan.Finding
+	for _, o := range obstacles {
+		f := plan.Finding{Careful: true, Message: o.String(), Remedy: o.Remedy}
+		if o.Irreplaceable && !begun {
+			f.Careful, f.Blocks = false, true
+			f.Loss = "the upgrade may stop halfway, when a rollback already requires restoring a backup"
+		}
+		list = append(list, f)
+	}
+	return list
 }
 
 // diskSpace warns if the new images would fill a host's disk beyond the kubelet's threshold. The message omits the free

@@ -44,6 +44,8 @@ func TestPreview(t *testing.T) {
 			"x is not in the cluster file, so its kubelet stays at v1.33.9"},
 		{"a host that is off", "v1.36.8", nodes, []kubenode.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
 			"w1 is unreachable"},
+		{"two budgets", "v1.36.8", kubenode.EvictionsReport{}.ID(),
+			[]kubenode.Obstacle{{Cause: "budgets overlap", Pods: "a/p"}}, "budgets overlap; affected Pods: a/p"},
 		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},

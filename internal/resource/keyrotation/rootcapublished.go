@@ -57,6 +57,11 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
-		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, kubeapi.MaxNames)), nil
+	why := fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
+		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, kubeapi.MaxNames))
+	first := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: lacking[0], Name: rootCAName}
+	if r := c.CreationRefusal(ctx, first); r != nil {
+		why += "; it is rejected by " + r.String()
+	}
+	return why, nil
 }

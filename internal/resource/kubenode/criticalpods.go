@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -50,7 +51,8 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 			if w := s.State.Waiting; w != nil {
 				why += ": " + resource.WithReason(w.Reason, w.Message)
 			}
-			return why, nil
+			// A kubelet may not read events, so only the node's conditions can be quoted.
+			return c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Node)), nil
 		}
 	}
 	return "", nil

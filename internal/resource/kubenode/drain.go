@@ -3,6 +3,7 @@ package kubenode
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -71,6 +72,8 @@ type PodToEvict struct {
 	EmptyDir bool `json:"emptyDir,omitempty"`
 	// SeveralBudgets is set if more than one PodDisruptionBudget selects the Pod, so that it cannot be evicted.
 	SeveralBudgets bool `json:"severalBudgets,omitempty"`
+	// RejectedBy names what would reject the replacement of a system Pod: "webhook pods.example.com".
+	RejectedBy string `json:"rejectedBy,omitempty"`
 }
 
 // Observe records DrainDetails. A missing or dead node is Absent.
@@ -100,9 +103,14 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		if len(blocking) == 1 {
 			details.Budgets[kube.NameOf(blocking[0])] = blocking[0].describe()
 		}
+		rejectedBy := ""
+		// Apply reports other errors.
+		if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
+			rejectedBy = e.refusal.By()
+		}
 		details.Pods = append(details.Pods, PodToEvict{
 			Name: kube.NameOf(pod), Unmanaged: metav1.GetControllerOfNoCopy(pod) == nil, EmptyDir: hasEmptyDir(pod),
-			SeveralBudgets: len(blocking) > 1,
+			SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy,
 		})
 	}
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
@@ -127,6 +135,10 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			if pod.EmptyDir {
 				emptyDir = append(emptyDir, pod.Name)
 			}
+		}
+		if pod.RejectedBy != "" {
+			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
+				Old: "its replacement would be rejected by " + pod.RejectedBy, New: "no Pod is evicted until that ends"})
 		}
 		if pod.SeveralBudgets {
 			several = append(several, pod.Name)
@@ -159,10 +171,14 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply cordons the node, evicts the Pods, and waits until they are gone.
+// Apply cordons the node, evicts the Pods, and waits until they are gone. It starts only once the system Pods could be
+// replaced.
 func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, node, err := readNode(ctx, env, d.API, d.Node)
 	if err != nil || node == nil {
+		return err
+	}
+	if err := d.waitUntilReplaceable(ctx, env); err != nil {
 		return err
 	}
 	if err := changeNode(ctx, c, node, cordonToLeave); err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-// DrainsReport checks what would be lost by draining all nodes, and what would block the drains. Its result is a list
-// of sentences without final periods.
+// DrainsReport checks what would be lost by draining all nodes, and which webhooks the drains would interrupt. Its
+// result is a list of sentences without final periods.
 type DrainsReport struct {
 	API kubeapi.API `json:"api"`
 }
@@ -24,25 +24,15 @@ type DrainsReport struct {
 // ID is the same on every host.
 func (DrainsReport) ID() resource.ID { return resource.ID{Kind: "drains", Name: "cluster"} }
 
-// Look examines Pods, PodDisruptionBudgets and admission webhooks.
+// Look examines Pods and admission webhooks.
 func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
-	if err != nil {
-		return nil, err
-	}
-	budgets, err := allBudgets(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	found, err := lostPods(ctx, c)
 	if err != nil {
 		return nil, err
-	}
-	for _, b := range budgets {
-		if b.syncError() != "" || b.Status.DisruptionsAllowed == 0 && b.Status.CurrentHealthy > 0 {
-			found = append(found, fmt.Sprintf("PodDisruptionBudget %s allows no evictions, which blocks drains: it %s",
-				kube.NameOf(b), b.describe()))
-		}
 	}
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
 		list, err := c.List(ctx, kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")

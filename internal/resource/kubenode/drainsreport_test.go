@@ -28,12 +28,6 @@ func TestWhatKeepsNodesFromBeingDrained(t *testing.T) {
 		a.Put("{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {namespace: a, name: " + service +
 			", labels: {kubernetes.io/service-name: " + service + "}}, endpoints: [" + endpoints + "]}")
 	}
-	a.Put(
-		"{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: a, name: tight}, status: " +
-			"{disruptionsAllowed: 0, currentHealthy: 3, desiredHealthy: 3}}")
-	a.Put(
-		"{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: a, name: wide}, status: " +
-			"{disruptionsAllowed: 1, currentHealthy: 3, desiredHealthy: 2}}")
 	a.Put("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: alone}}")
 	a.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: cache, ownerReferences: [{kind: ReplicaSet, " +
@@ -45,7 +39,6 @@ func TestWhatKeepsNodesFromBeingDrained(t *testing.T) {
 	want := []string{
 		"Pods without a controller are lost when their nodes are drained: a/alone",
 		"data in emptyDir volumes is lost when nodes are drained; affected Pods: a/cache",
-		"PodDisruptionBudget a/tight allows no evictions, which blocks drains: it needs 3 healthy Pods and has 3",
 		"webhook one of MutatingWebhookConfiguration hooks must admit new Pods, but its Service a/one has only " +
 			"one Pod; once that Pod is evicted, no new Pods can be created",
 		"webhook none of MutatingWebhookConfiguration hooks must admit new Pods, but no Pod of its Service " +

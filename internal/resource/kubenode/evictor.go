@@ -2,6 +2,7 @@ package kubenode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +26,8 @@ const (
 	evictAtOnce = 4
 	// maxLeft is the number of remaining Pods listed when a drain times out.
 	maxLeft = 20
+	// maxShown is the number of remaining Pods that are shown during a drain, with their conditions and events.
+	maxShown = 3
 )
 
 // evictor holds the state of a drain in progress.
@@ -114,9 +117,30 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
 				"that toleration, or scale the workload down during the drain"
 		}
+		if len(e.remaining) < maxShown {
+			l.why = explainRemaining(ctx, c, l.why, pod, budgets, env.Kernel.Now())
+		}
 		e.remaining = append(e.remaining, l)
 	}
 	return nil
+}
+
+// explainRemaining appends to why what Kubernetes reports about a Pod that is overdue or cannot be evicted, and about
+// an unready Pod that its budget waits for.
+func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets []budget,
+	now time.Time) string {
+	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) {
+		return why
+	}
+	objects := []kube.Ref{kube.PodRef(pod.Namespace, pod.Name)}
+	if blocking := blockingBudgets(pod, budgets); len(blocking) == 1 {
+		peers, _ := c.Pods(ctx, pod.Namespace, blocking[0].pods.String(), kube.Cached) // they only add detail
+		unready := func(peer *corev1.Pod) bool { return !kube.IsPodReady(peer) && peer.DeletionTimestamp == nil }
+		if i := slices.IndexFunc(peers, unready); i >= 0 {
+			objects = append(objects, kube.PodRef(pod.Namespace, peers[i].Name))
+		}
+	}
+	return c.Explain(ctx, why, now, objects...)
 }
 
 // pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
@@ -161,7 +185,9 @@ func (e *evictor) evictDue(
 	asking.SetLimit(evictAtOnce)
 	for i, pod := range due {
 		asking.Go(func() error {
-			answers[i] = c.Evict(ctx, pod)
+			if answers[i] = checkReplaceable(ctx, c, pod); answers[i] == nil {
+				answers[i] = c.Evict(ctx, pod)
+			}
 			return nil
 		})
 	}
@@ -177,6 +203,12 @@ func (e *evictor) evictDue(
 func refusal(refused error, kept []budget) (why, remedy string) {
 	const more = "A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
 		"capacity on other nodes, add replicas, or relax the budget"
+	if e, ok := errors.AsType[irreplaceableError](refused); ok {
+		return e.Error(), e.remedy
+	}
+	if r := kube.RefusalOf(refused); r != nil {
+		return "its eviction is rejected by " + r.String(), "Repair or remove " + r.By() + ", or exempt the Pod from it"
+	}
 	switch cause := kube.BudgetCause(refused); {
 	case refused == nil:
 		return "eviction was requested", ""
@@ -192,7 +224,7 @@ func refusal(refused error, kept []budget) (why, remedy string) {
 	case cause != "":
 		return cause, more
 	}
-	return refused.Error(), ""
+	return kube.OneLine(refused.Error()), ""
 }
 
 // String describes the remaining Pods in one line, which changes only when their state changes.
@@ -201,7 +233,7 @@ func (e *evictor) String() string {
 		return e.pollErr.Error()
 	}
 	var all []string
-	for _, l := range e.remaining[:min(len(e.remaining), 3)] {
+	for _, l := range e.remaining[:min(len(e.remaining), maxShown)] {
 		all = append(all, l.name+": "+l.why)
 	}
 	if more := len(e.remaining) - len(all); more > 0 {

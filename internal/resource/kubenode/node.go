@@ -276,9 +276,21 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf("timed out after %s waiting for node %s to register: %s; see \"journalctl -u kubelet\" on that host",
-			registerTime, n.Name, why)
+			registerTime, n.Name, n.explainUnregistered(ctx, env, why))
 	}
 	return c, live, err
+}
+
+// explainUnregistered appends to why what keeps the kubelet from creating or updating its Node.
+func (n Node) explainUnregistered(ctx context.Context, env *resource.Env, why string) string {
+	c, err := n.API.Open(ctx, env)
+	if err != nil {
+		return why
+	}
+	if r := c.CreationRefusal(ctx, kube.NodeRef(n.Name)); r != nil {
+		why += "; the Node is rejected by " + r.String()
+	}
+	return c.Explain(ctx, why, env.Kernel.Now(), kube.NodeRef(n.Name))
 }
 
 // patch returns the JSON merge patch for the node. Null values remove labels and annotations. The list of taints is

@@ -141,7 +141,8 @@ func (n Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 		return n.remove(ctx, c)
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("timed out after %s: %s", absentTime, why)
+		err = fmt.Errorf("timed out after %s: %s", absentTime,
+			c.Explain(ctx, why, env.Kernel.Now(), kube.NodeRef(n.Name)))
 	}
 	return err
 }

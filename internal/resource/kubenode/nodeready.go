@@ -40,7 +40,8 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if ready {
 		return "", nil
 	}
-	return fmt.Sprintf("node %s is not ready: %s", p.Name, why), nil
+	why = fmt.Sprintf("node %s is not ready: %s", p.Name, why)
+	return c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Name)), nil
 }
 
 // nodeReady reports whether a node is Ready, and if not, why.

@@ -86,7 +86,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	}
 	u, err := get(ctx, p.ref())
 	if kube.IsNotFound(err) {
-		return fmt.Sprintf("%s does not exist", p.ref()), nil
+		return c.Explain(ctx, p.ref().String()+" does not exist", env.Kernel.Now(), kube.NamespaceRef(p.Namespace)), nil
 	}
 	if err != nil {
 		return "", err
@@ -109,11 +109,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 			return "", nil
 		}
 	}
-	why = fmt.Sprintf("%s: %s", p.ref(), why)
-	if trouble, crashed := podTrouble(pods); trouble != "" {
-		why += "; " + trouble + p.crashLog(ctx, c, crashed)
-	}
-	return why, nil
+	return p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now()), nil
 }
 
 // crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.

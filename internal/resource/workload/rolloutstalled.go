@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,12 +18,6 @@ import (
 // This resource replaces the outdated Pods at the controller's pace.
 type RolloutNotStalled struct {
 	Of Rollout `json:"of"`
-}
-
-// Escalation continues the rollout of a DaemonSet that dead nodes have stalled.
-func (p Rollout) Escalation(string) resource.Escalation {
-	return resource.Escalation{Action: "replace the outdated Pods if dead nodes stall the rollout",
-		Fix: RolloutNotStalled{p}, After: 75 * time.Second, Routine: true}
 }
 
 // ID is named after the workload.
@@ -55,6 +50,11 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 			if len(due) > 0 && !steady {
 				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
 			}
+			if len(due) > 0 {
+				if err := r.checkReplaceable(ctx, c); err != nil {
+					return "", err
+				}
+			}
 			for _, pod := range due {
 				if err := c.DeleteGracefully(ctx, pod); err != nil {
 					return "", kubeapi.MarkTransient(err)
@@ -67,6 +67,20 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 			return err
 		}
 	}
+}
+
+// checkReplaceable fails unless the DaemonSet's new Pods would be admitted.
+func (r RolloutNotStalled) checkReplaceable(ctx context.Context, c *kube.Client) error {
+	set, err := c.Get(ctx, r.Of.ref())
+	if err != nil {
+		return kubeapi.MarkTransient(err)
+	}
+	refusal, err := c.ReplacementRefusal(ctx, set)
+	if refusal != nil {
+		return fmt.Errorf("the outdated Pods were not removed: %s%s. %s", podsRejected, refusal,
+			c.Remedy(ctx, refusal, r.Of.Namespace))
+	}
+	return kubeapi.MarkTransient(err)
 }
 
 // WhyNot explains why a new Pod is not ready.

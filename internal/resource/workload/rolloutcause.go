@@ -1,0 +1,89 @@
+package workload
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Parts of a Rollout's reason that determine its escalation.
+const (
+	podsRejected = "new Pods are rejected by "
+	portsTaken   = "didn't have free ports" // from the scheduler's NodePorts plugin
+	failedCreate = "FailedCreate:"          // the reason that controllers report
+)
+
+// causeTime is the time limit of each query that only adds a cause to a reason.
+const causeTime = time.Second
+
+// Escalation depends on the cause: apply can wake a controller that is backing off, and continue a rollout that dead
+// nodes have stalled.
+func (p Rollout) Escalation(why string) resource.Escalation {
+	switch {
+	case strings.Contains(why, podsRejected):
+		return resource.Escalation{Advice: "Repair or remove what rejects the Pods, or exempt namespace " +
+			p.Namespace + " from it"}
+	case strings.Contains(why, portsTaken):
+		return resource.Escalation{Advice: "Move the Pods that hold the host ports to other ports or nodes"}
+	case strings.Contains(why, failedCreate):
+		return resource.Escalation{Action: "make the controller retry creating the Pods",
+			Fix: RolloutRetried{p}, After: 10 * time.Second, Routine: true}
+	}
+	return resource.Escalation{Action: "replace the outdated Pods if dead nodes stall the rollout",
+		Fix: RolloutNotStalled{p}, After: 75 * time.Second, Routine: true}
+}
+
+// withCauses appends to why what keeps the workload's Pods from being created, becoming ready or terminating.
+func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *unstructured.Unstructured,
+	pods []*corev1.Pod, now time.Time) string {
+	if lacksPods(u) && !p.API.New {
+		limited, cancel := context.WithTimeout(ctx, causeTime)
+		defer cancel()
+		if r, _ := c.ReplacementRefusal(limited, u); r != nil {
+			why += "; " + podsRejected + r.String()
+		}
+	}
+	var objects []kube.Ref
+	trouble, crashed := podTrouble(pods)
+	if trouble != "" {
+		why += "; " + trouble + p.crashLog(ctx, c, crashed)
+		objects = append(objects, kube.PodRef(p.Namespace, crashed.pod))
+	}
+	if strings.Contains(trouble, portsTaken) {
+		limited, cancel := context.WithTimeout(ctx, causeTime)
+		defer cancel()
+		if holders, _ := kubeapi.HostPortHolders(limited, c, u); len(holders) > 0 {
+			why += "; " + words.Join(slices.Sorted(maps.Values(holders)), kubeapi.MaxNames)
+		}
+	}
+	overdue := func(pod *corev1.Pod) bool {
+		return pod.DeletionTimestamp != nil && now.After(pod.DeletionTimestamp.Time)
+	}
+	if i := slices.IndexFunc(pods, overdue); i >= 0 {
+		why += "; " + podOn(pods[i]) + " is still terminating"
+		objects = append(objects, kube.PodRef(p.Namespace, pods[i].Name))
+	}
+	return c.Explain(ctx, why, now, append(objects, p.ref())...)
+}
+
+// lacksPods reports whether the controller of a DaemonSet or Deployment has Pods left to create.
+func lacksPods(u *unstructured.Unstructured) bool {
+	number := func(fields ...string) int64 {
+		n, _, _ := unstructured.NestedInt64(u.Object, fields...)
+		return n
+	}
+	if u.GetKind() == "DaemonSet" {
+		return number("status", "currentNumberScheduled") < number("status", "desiredNumberScheduled")
+	}
+	return u.GetKind() == "Deployment" && number("status", "updatedReplicas") < number("spec", "replicas")
+}
