@@ -249,6 +249,10 @@ tests:
   - name: TestHostTrouble
     needs: [bundles]
     covers: [engine, hosts, test/e2e/hosttrouble_test.go, test/e2e/doctor_test.go]
+  - name: TestAPITrouble
+    needs: [older]
+    covers: [engine, nodes, network, internal/client/kube, internal/resource/kubeapi, internal/resource/workload,
+      internal/cluster/upgrade, test/e2e/apitrouble_test.go]
   - name: TestNodeTrouble
     needs: [bundles]
     covers: [engine, nodes, network, test/e2e/sequence_test.go, test/e2e/podnetwork_test.go,
