@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
@@ -98,6 +99,9 @@ var reportKinds = kindsOf[resource.Report](
 	kubenode.RuntimeUsersReport{}, kubenode.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
+	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
+	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
+	kubehealth.NamespacesReport{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

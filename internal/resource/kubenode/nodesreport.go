@@ -25,6 +25,8 @@ type NodeFound struct {
 	Why string `json:"why,omitempty"`
 	// Cordoned is set if the node is unschedulable.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Taints lists the taints that keep new Pods away, without their values: "dedicated:NoSchedule".
+	Taints []string `json:"taints,omitempty"`
 	// Pressure lists the active pressure conditions: "MemoryPressure", "DiskPressure", "PIDPressure".
 	Pressure []string `json:"pressure,omitempty"`
 	// Kubelet is the version of its kubelet: "v1.37.1".
@@ -77,6 +79,11 @@ func nodeFound(n *corev1.Node) NodeFound {
 	} {
 		if kube.NodeCondition(n, kind).Status == corev1.ConditionTrue {
 			f.Pressure = append(f.Pressure, string(kind))
+		}
+	}
+	for _, t := range n.Spec.Taints {
+		if t.Effect != corev1.TaintEffectPreferNoSchedule {
+			f.Taints = append(f.Taints, t.Key+":"+string(t.Effect))
 		}
 	}
 	for _, a := range n.Status.Addresses {

@@ -1,0 +1,45 @@
+package kubehealth
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// failure summarizes the Warning events of one object. The times are those of the reporting host's clock.
+type failure struct {
+	first, last time.Time
+	// message is that of the latest event.
+	message string
+}
+
+// maxEventPages limits the events that are read for one reason to 10,000.
+const maxEventPages = 20
+
+// readFailures returns the Warning events with the given reasons, by the UID of their object.
+func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[types.UID]failure, error) {
+	failures := map[types.UID]failure{}
+	for _, reason := range reasons {
+		q := kube.Query{Fields: "type=Warning,reason=" + reason, MaxPages: maxEventPages}
+		if err := kube.Visit(ctx, c, coreRef("Event", "", ""), q, func(e *corev1.Event) {
+			f, known := failures[e.InvolvedObject.UID]
+			if !known || e.FirstTimestamp.Time.Before(f.first) {
+				f.first = e.FirstTimestamp.Time
+			}
+			if !e.LastTimestamp.Time.Before(f.last) {
+				f.last = e.LastTimestamp.Time
+				f.message = kube.OneLine(strings.TrimPrefix(e.Message, "(combined from similar events): "))
+			}
+			failures[e.InvolvedObject.UID] = f
+		}); err != nil {
+			return nil, fmt.Errorf("listing %s events: %w", reason, err)
+		}
+	}
+	return failures, nil
+}

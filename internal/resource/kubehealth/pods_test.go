@@ -1,0 +1,105 @@
+package kubehealth
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+)
+
+func putPod(a *kubetest.API, name, spec, status string) {
+	a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {namespace: ns, name: %s, uid: %[1]s,
+		creationTimestamp: %q}, spec: {schedulerName: default-scheduler, %s}, status: {%s}}`,
+		name, ago(time.Hour), spec, status))
+}
+
+func condition(kind, status string, age time.Duration) string {
+	return fmt.Sprintf("conditions: [{type: %s, status: %q, lastTransitionTime: %q}]", kind, status, ago(age))
+}
+
+// started returns the status of a Pod that its kubelet has accepted.
+func started(phase, more string) string {
+	return fmt.Sprintf("phase: %s, startTime: %q, %s", phase, ago(time.Hour), more)
+}
+
+func TestStuckPods(t *testing.T) {
+	const node, sandbox = "nodeName: w1", "PodReadyToStartContainers"
+	noSandbox := func(a *kubetest.API, spec string, lost time.Duration) {
+		putPod(a, "p", spec, started("Pending", condition(sandbox, "False", lost)))
+		putEvent(a, "p", "FailedCreatePodSandBox", 3*time.Minute, 10*time.Second)
+	}
+	waiting := func(a *kubetest.API, reason, message string) {
+		putPod(a, "p", node, started("Pending", fmt.Sprintf(
+			"containerStatuses: [{image: web, state: {waiting: {reason: %s, message: %s}}}]", reason, message)))
+	}
+	failure := func(stage Stage, nodeAtFault bool, message string) Pods {
+		return Pods{StartFailures: []StartFailure{{"w1", stage, nodeAtFault, StuckPods{1, "ns", "p", message}}}}
+	}
+	for name, c := range map[string]struct {
+		put  func(a *kubetest.API)
+		want Pods
+	}{
+		"sandbox": {func(a *kubetest.API) { noSandbox(a, node, time.Hour) }, failure(Sandbox, true, "failed")},
+		"sandbox with a RuntimeClass": {func(a *kubetest.API) { noSandbox(a, node+", runtimeClassName: x", time.Hour) },
+			failure(Sandbox, false, "failed")},
+		"sandbox while others start": {func(a *kubetest.API) {
+			noSandbox(a, node, time.Hour)
+			putPod(a, "q", node, started("Running", condition(sandbox, "True", time.Minute)))
+		}, failure(Sandbox, false, "failed")},
+		"sandbox lost a moment ago": {func(a *kubetest.API) { noSandbox(a, node, 15*time.Second) }, Pods{}},
+		"network plugin has just started": {func(a *kubetest.API) {
+			noSandbox(a, node, time.Hour)
+			putPod(a, "q", node+", hostNetwork: true", started("Running", condition("Ready", "True", time.Second)))
+		}, Pods{}},
+		"mistyped image": {func(a *kubetest.API) { waiting(a, "ErrImagePull", "not found") }, Pods{}},
+		"image that runs elsewhere": {func(a *kubetest.API) {
+			waiting(a, "ErrImagePull", "timeout")
+			putPod(a, "q", "nodeName: w2",
+				started("Running", "containerStatuses: [{image: web, state: {running: {}}}]"))
+		}, failure(Image, false, "ErrImagePull: timeout")},
+		"full disk": {func(a *kubetest.API) { waiting(a, "ErrImagePull", "no space left on device") },
+			failure(Image, true, "ErrImagePull: no space left on device")},
+		"silent kubelet": {func(a *kubetest.API) { putPod(a, "p", node, "phase: Pending") },
+			failure(NoStatus, true, "")},
+		"silent scheduler": {func(a *kubetest.API) { putPod(a, "p", "", "phase: Pending") },
+			Pods{Unscheduled: StuckPods{1, "ns", "p", ""}}},
+		"busy scheduler": {func(a *kubetest.API) {
+			putPod(a, "p", "", "phase: Pending")
+			putPod(a, "q", node, "phase: Pending, "+condition("PodScheduled", "True", time.Second))
+		}, Pods{}},
+		"Pod that fits nowhere": {func(a *kubetest.API) {
+			putPod(a, "p", "", "phase: Pending, "+condition("PodScheduled", "False", time.Hour))
+		}, Pods{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, env, api := kubeapitest.Start(t)
+			c.put(a)
+			equal(t, look[Pods](t, a, env, PodsReport{API: api}), c.want)
+			equal(t, look[Pods](t, a, env, PodsReport{API: api, Nodes: []string{"w1", "w2"}}), c.want)
+		})
+	}
+}
+
+func TestSharedAddresses(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	const node, address = "nodeName: w1", "podIPs: [{ip: 10.244.1.2}]"
+	putPod(a, "a", node, started("Running", address))
+	putPod(a, "b", node, started("Running", address))
+	putPod(a, "finished", node, started("Succeeded", address))
+	putPod(a, "host", node+", hostNetwork: true", started("Running", address))
+	putPod(a, "rebooted", node, started("Running", address+", "+condition("PodReadyToStartContainers", "False", 0)))
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		if strings.HasSuffix(r.URL.Path, "/events") {
+			return &kubetest.Failure{Code: http.StatusInternalServerError, Message: "no etcd"}
+		}
+		return nil
+	})
+	equal(t, look[Pods](t, a, env, PodsReport{API: api}), Pods{
+		Shared:      []SharedAddress{{"10.244.1.2", []PodOnNode{{"ns", "a", "w1"}, {"ns", "b", "w1"}}}},
+		EventsError: "listing FailedCreatePodSandBox events: no etcd",
+	})
+}

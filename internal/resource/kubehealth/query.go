@@ -1,0 +1,62 @@
+package kubehealth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+const (
+	// reportTime is the time limit of a report. It exceeds the 15 s that the client allows for one request.
+	reportTime = 20 * time.Second
+	// maxRequests is the number of requests that one report has in flight.
+	maxRequests = 16
+)
+
+// query connects to the API and calls read with a time limit.
+func query[T any](ctx context.Context, env *resource.Env, api kubeapi.API, limit time.Duration,
+	read func(context.Context, *kube.Client) (T, error),
+) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c, err := api.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	result, err := read(ctx, c)
+	switch {
+	case err == nil:
+		return result, nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return nil, fmt.Errorf("the API server %s did not finish responding within %s", c.Server, limit)
+	}
+	return nil, errors.New(kube.OneLine(err.Error()))
+}
+
+// pause waits for d, or until ctx is done.
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func coreRef(kind, namespace, name string) kube.Ref {
+	return kube.Ref{APIVersion: "v1", Kind: kind, Namespace: namespace, Name: name}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,195 @@
+package kubehealth
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Stage is the step at which the start of a Pod fails.
+type Stage string
+
+// The values of Stage.
+const (
+	// NoStatus means that the kubelet has never reported on the Pod.
+	NoStatus  Stage = "status"
+	Sandbox   Stage = "sandbox"
+	Image     Stage = "image"
+	Container Stage = "container"
+)
+
+// StartFailure describes the Pods on one node that are stuck at the same stage.
+type StartFailure struct {
+	Node  string `json:"node"`
+	Stage Stage  `json:"stage"`
+	// NodeAtFault is set if nothing about the Pods explains the failure. Otherwise, other Pods may still start there.
+	NodeAtFault bool `json:"nodeAtFault,omitempty"`
+	StuckPods
+}
+
+const (
+	// sandboxRetries is how long a sandbox must have failed. The kubelet retries every 10 to 15 s, and the first
+	// attempts after a boot fail until the network plugin runs.
+	sandboxRetries = 20 * time.Second
+	// sandboxEventAge is the age up to which a failure counts. A kubelet that has sent 25 events about a Pod sends only
+	// one every 5 minutes.
+	sandboxEventAge = 7 * time.Minute
+	// pullRetries is how long a pull must have failed before it is compared with other nodes.
+	pullRetries = 2 * time.Minute
+)
+
+// startAnalysis holds the context in which a stuck Pod is judged.
+type startAnalysis struct {
+	now time.Time
+	// sandboxes holds the sandbox failures, by Pod.
+	sandboxes map[types.UID]failure
+	// lastSandbox holds, by node, when a sandbox with its own network was last created.
+	lastSandbox map[string]time.Time
+	// lastHostPod holds, by node, when a host-network Pod such as the network plugin last became ready.
+	lastHostPod map[string]time.Time
+	// running holds the images of running containers.
+	running map[string]bool
+}
+
+func newStartAnalysis(pods []*corev1.Pod, now time.Time) startAnalysis {
+	a := startAnalysis{now: now, lastSandbox: map[string]time.Time{}, lastHostPod: map[string]time.Time{},
+		running: map[string]bool{}}
+	for _, p := range pods {
+		times, kind := a.lastSandbox, corev1.PodReadyToStartContainers
+		if p.Spec.HostNetwork {
+			times, kind = a.lastHostPod, corev1.PodReady
+		}
+		if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
+			times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
+		}
+		for _, c := range p.Status.ContainerStatuses {
+			if c.State.Running != nil {
+				a.running[c.Image] = true
+			}
+		}
+	}
+	return a
+}
+
+func lacksSandbox(p *corev1.Pod) bool {
+	return kube.PodCondition(p, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
+}
+
+// verdict describes why one Pod is stuck. Its stage is empty if the Pod is not stuck, or only for a reason of its own.
+type verdict struct {
+	stage       Stage
+	nodeAtFault bool
+	message     string
+}
+
+// failures groups the stuck Pods by node, stage and fault.
+func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
+	var list []StartFailure
+	index := map[StartFailure]int{}
+	for _, p := range pods {
+		v := a.judge(p)
+		if v.stage == "" {
+			continue
+		}
+		group := StartFailure{Node: p.Spec.NodeName, Stage: v.stage, NodeAtFault: v.nodeAtFault}
+		if _, known := index[group]; !known {
+			index[group], list = len(list), append(list, group)
+		}
+		list[index[group]].add(p, v.message)
+	}
+	slices.SortStableFunc(list, func(a, b StartFailure) int { return cmp.Compare(a.Node, b.Node) })
+	return list
+}
+
+func (a startAnalysis) judge(p *corev1.Pod) verdict {
+	if p.Spec.NodeName == "" {
+		return verdict{}
+	}
+	if p.Status.StartTime == nil {
+		bound := later(p.CreationTimestamp.Time, kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time)
+		// A node that has just come back needs time for the Pods that were waiting for it.
+		since := later(bound, later(a.lastSandbox[p.Spec.NodeName], a.lastHostPod[p.Spec.NodeName]))
+		if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; !static && a.now.Sub(since) > reactionTime {
+			return verdict{stage: NoStatus, nodeAtFault: true}
+		}
+		return verdict{}
+	}
+	if v := a.judgeSandbox(p); v.stage != "" {
+		return v
+	}
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if v := a.judgeContainer(p, c); v.stage != "" {
+			return v
+		}
+	}
+	return verdict{}
+}
+
+// judgeSandbox compares only times from the node's own clock, except for the age of the last failure.
+func (a startAnalysis) judgeSandbox(p *corev1.Pod) verdict {
+	f, failed := a.sandboxes[p.UID]
+	if !failed || !lacksSandbox(p) || a.now.Sub(f.last) > sandboxEventAge {
+		return verdict{}
+	}
+	// Earlier events are about an earlier sandbox, for example before a reboot.
+	first := later(f.first, kube.PodCondition(p, corev1.PodReadyToStartContainers).LastTransitionTime.Time)
+	created := a.lastSandbox[p.Spec.NodeName]
+	if f.last.Sub(first) < sandboxRetries || !later(created, a.lastHostPod[p.Spec.NodeName]).Before(f.last) {
+		return verdict{} // the next attempt may succeed
+	}
+	// Another Pod's success proves little if it came with the first failures, as when addresses run out.
+	othersStart := created.After(first.Add(sandboxRetries))
+	return verdict{Sandbox, !othersStart && !hasSpecialSandbox(p, f.message), f.message}
+}
+
+// hasSpecialSandbox reports whether a Pod's own settings can make its sandbox fail on a healthy node.
+func hasSpecialSandbox(p *corev1.Pod, message string) bool {
+	_, multus := p.Annotations["k8s.v1.cni.cncf.io/networks"]
+	security := cmp.Or(p.Spec.SecurityContext, &corev1.PodSecurityContext{})
+	return multus || p.Spec.RuntimeClassName != nil || p.Spec.HostUsers != nil && !*p.Spec.HostUsers ||
+		len(security.Sysctls) > 0 || containsAny(message, "OOM-killed", "memory limit", "FQDN", "seccomp", "apparmor")
+}
+
+func (a startAnalysis) judgeContainer(p *corev1.Pod, c corev1.ContainerStatus) verdict {
+	w := c.State.Waiting
+	if w == nil {
+		return verdict{}
+	}
+	message := resource.WithReason(w.Reason, w.Message)
+	switch w.Reason {
+	case "ImageInspectError":
+		return verdict{Image, isStorageFault(message), message}
+	case "ErrImagePull", "ImagePullBackOff":
+		if isStorageFault(message) || strings.Contains(message, "read-only file system") {
+			return verdict{Image, true, message}
+		}
+		// If the image runs elsewhere, its name is right. The node may lack a route, a mirror or credentials.
+		unready := a.now.Sub(kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time)
+		if a.running[c.Image] && unready > pullRetries {
+			return verdict{Image, false, message}
+		}
+	case "CreateContainerError", "RunContainerError":
+		if isStorageFault(message) {
+			return verdict{Container, true, message}
+		}
+	}
+	return verdict{}
+}
+
+// isStorageFault reports whether a runtime's error blames the node's disk or the runtime's store.
+func isStorageFault(message string) bool {
+	return containsAny(message, "no space left on device", "input/output error", "disk quota exceeded",
+		"structure needs cleaning", "blob not found", "layer not known", "failed to stat parent",
+		"failed to create snapshot", "parent snapshot")
+}
+
+func containsAny(text string, parts ...string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}

@@ -1,0 +1,107 @@
+package kubehealth
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// WorkloadsReport finds Deployments, DaemonSets and StatefulSets whose Pods are not being created. Its result is a list
+// of BlockedWorkload. It does not list ReplicaSets, which are ten times as many: a Deployment repeats their failures.
+type WorkloadsReport struct {
+	API kubeapi.API `json:"api"`
+}
+
+// BlockedWorkload describes a workload whose Pods are not being created.
+type BlockedWorkload struct {
+	Ref kube.Ref `json:"ref"`
+	// Failure quotes the controller's FailedCreate message. It is empty if no controller has ever processed the
+	// workload.
+	Failure string `json:"failure,omitempty"`
+}
+
+// reactionTime is the time within which a working controller, scheduler or kubelet reacts to a new object.
+const reactionTime = time.Minute
+
+type workloadObject struct {
+	Metadata metav1.ObjectMeta `json:"metadata"`
+	Spec     struct {
+		Replicas int32 `json:"replicas"`
+	} `json:"spec"`
+	Status struct {
+		ObservedGeneration     int64              `json:"observedGeneration"`
+		Replicas               int32              `json:"replicas"`
+		CurrentNumberScheduled int32              `json:"currentNumberScheduled"`
+		DesiredNumberScheduled int32              `json:"desiredNumberScheduled"`
+		Conditions             []metav1.Condition `json:"conditions"`
+	} `json:"status"`
+}
+
+// failure returns the message of a Deployment that cannot create its ReplicaSet or its Pods.
+func (w *workloadObject) failure() string {
+	for _, kind := range []string{"ReplicaFailure", "Progressing"} {
+		c := meta.FindStatusCondition(w.Status.Conditions, kind)
+		if c != nil && (c.Reason == "FailedCreate" || c.Reason == "ReplicaSetCreateError") {
+			return kube.OneLine(c.Message)
+		}
+	}
+	return ""
+}
+
+func (w *workloadObject) lacksPods() bool {
+	return w.Status.Replicas < w.Spec.Replicas || w.Status.CurrentNumberScheduled < w.Status.DesiredNumberScheduled
+}
+
+// ID is the same on every host.
+func (WorkloadsReport) ID() resource.ID {
+	return resource.ID{Kind: "blocked-workloads", Name: "cluster"}
+}
+
+// Look reads events only if a DaemonSet or StatefulSet lacks Pods, because those kinds have no failure condition.
+func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
+		list, now := []BlockedWorkload{}, env.Kernel.Now()
+		var short []types.UID
+		refs := map[types.UID]kube.Ref{}
+		for _, kind := range []string{"Deployment", "DaemonSet", "StatefulSet"} {
+			all := kube.Ref{APIVersion: "apps/v1", Kind: kind}
+			if err := kube.Visit(ctx, c, all, kube.Query{}, func(w *workloadObject) {
+				m := w.Metadata
+				ref := kube.Ref{APIVersion: all.APIVersion, Kind: kind, Namespace: m.Namespace, Name: m.Name}
+				ignored := w.Status.ObservedGeneration == 0 && now.Sub(m.CreationTimestamp.Time) > reactionTime
+				switch failure := w.failure(); {
+				case m.DeletionTimestamp != nil:
+				case failure != "":
+					list = append(list, BlockedWorkload{ref, failure})
+				case kind != "Deployment" && w.lacksPods():
+					short, refs[m.UID] = append(short, m.UID), ref
+				case kind == "Deployment" && ignored:
+					list = append(list, BlockedWorkload{Ref: ref})
+				}
+			}); err != nil {
+				return nil, fmt.Errorf("listing %ss: %w", kind, err)
+			}
+		}
+		if len(short) == 0 {
+			return list, nil
+		}
+		failures, err := readFailures(ctx, c, "FailedCreate")
+		for _, uid := range short {
+			if f, failed := failures[uid]; failed && now.Sub(f.last) <= maxRetryPause {
+				list = append(list, BlockedWorkload{refs[uid], f.message})
+			}
+		}
+		return list, err
+	})
+}
+
+// maxRetryPause exceeds the longest pause between a controller's retries, which is 1,000 s.
+const maxRetryPause = 20 * time.Minute
