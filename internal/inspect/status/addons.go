@@ -2,20 +2,42 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
 func (v *statusData) addAddonFindings(f *findingList, s Status) {
 	for _, a := range s.Addons {
 		if a.State == Unhealthy {
-			f.fail("", fmt.Sprintf("%s %s/%s: %s", a.Kind, a.Namespace, a.Name, a.Why),
-				fmt.Sprintf("Check \"kubectl -n %s describe %s %s\". %s",
-					a.Namespace, strings.ToLower(a.Kind), a.Name, applyRepairs))
+			f.fail("", fmt.Sprintf("%s %s/%s: %s", a.Kind, a.Namespace, a.Name, a.Why), v.addonRemedy(f, a))
 		}
 	}
 	v.addCSRFindings(f, s.Requests)
+}
+
+// addonRemedy suggests apply only if none of the earlier findings would block it.
+func (v *statusData) addonRemedy(f *findingList, a AddonStatus) string {
+	var stuck []kubehealth.StuckNamespace
+	_ = v.checks.Get(kubehealth.NamespacesReport{}.ID(), &stuck) // runChecks reports the error
+	if slices.ContainsFunc(stuck, func(n kubehealth.StuckNamespace) bool { return n.Name == a.Namespace }) {
+		return "Let the deletion of namespace " + a.Namespace + " finish first, as its warning describes. " +
+			"After that, \"kubewright apply\" creates the workload again"
+	}
+	blocking := []plan.Kind{plan.KindLeaderLease, plan.KindAdmission, plan.KindScheduling, plan.KindWebhook}
+	if slices.ContainsFunc(f.withSeverity(plan.SeverityError), func(earlier plan.Finding) bool {
+		return slices.Contains(blocking, earlier.Kind)
+	}) {
+		return "Fix the problems above first: they keep new Pods from being created or scheduled"
+	}
+	if strings.Contains(a.Why, "does not exist") && !strings.Contains(a.Why, "Pod") {
+		return "Run \"kubewright apply\" to create it"
+	}
+	return fmt.Sprintf("Check \"kubectl -n %s describe %s %s\". If its objects were edited or its image was removed "+
+		"from a node, \"kubewright apply\" restores them", a.Namespace, strings.ToLower(a.Kind), a.Name)
 }
 
 // AddonStatus describes the state of a workload that Kubewright runs in the cluster.

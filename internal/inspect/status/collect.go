@@ -43,6 +43,8 @@ type statusData struct {
 	apiHost string
 	api     resource.Found
 	addons  map[string]string
+	// checks holds the results of the kubehealth reports.
+	checks resource.Found
 	// noAPI is the reason why the API could not be queried.
 	noAPI  string
 	probes podProbes
@@ -76,7 +78,11 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 		return Status{}, err
 	}
 	queryAPI(ctx, s, &v)
-	if err := probePodNetwork(ctx, s, &v, nil); err != nil {
+	var checking sync.WaitGroup
+	checking.Go(func() { v.checks = v.queryChecks(ctx, s) })
+	err = probePodNetwork(ctx, s, &v, nil)
+	checking.Wait()
+	if err != nil {
 		return Status{}, err
 	}
 	return v.status(), ctx.Err()

@@ -55,6 +55,8 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 			switch {
 			case p.State == Unhealthy && p.Why == noManifest:
 				f.fail(c.Host, p.name+": "+p.Why, applyRepairs)
+			case p.State == Unhealthy && v.apiHost == "" && s.Etcd.Quorum == Unhealthy:
+				f.fail(c.Host, p.name+": "+p.Why, quorumFirst)
 			case p.State == Unhealthy:
 				f.fail(c.Host, p.name+": "+p.Why, seeLog(c.Host, p.name))
 			case p.State == Unknown:

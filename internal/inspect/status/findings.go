@@ -17,9 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// findings returns the errors and then the warnings, each with its remedy. Causes come before their effects. It has no
-// side effects.
-func (v *statusData) findings(s Status) []plan.Finding {
+// findings returns the errors and then the warnings, each with its remedy. Causes come before their effects. It
+// includes the findings of runChecks, and has no side effects.
+func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
 	f := &findingList{list: []plan.Finding{}}
 	v.addUnreachableFindings(f)
 	f.problems(mounts.Findings(v.cluster, v.hosts))
@@ -55,6 +55,8 @@ func (v *statusData) findings(s Status) []plan.Finding {
 	s = v.addPrerequisiteFindings(f, s)
 	v.addNodeFindings(f, s)
 	v.addEndpointFindings(f, s)
+	v.addSchedulableFinding(f)
+	f.list = append(f.list, checked...)
 	v.addAddonFindings(f, s)
 	v.addForwardingFindings(f)
 	v.addPodNetworkFindings(f, s.PodNetwork)
@@ -78,8 +80,11 @@ func (f *findingList) failWithKind(kind plan.Kind, host, message, remedy string)
 	f.list = append(f.list, one)
 }
 
-func (f *findingList) warn(host, message, remedy string) {
-	f.list = append(f.list, plan.Finding{Severity: plan.SeverityWarning, Host: host, Message: message, Remedy: remedy})
+func (f *findingList) warn(host, message, remedy string) { f.warnWithKind("", host, message, remedy) }
+
+func (f *findingList) warnWithKind(kind plan.Kind, host, message, remedy string) {
+	one := plan.Finding{Severity: plan.SeverityWarning, Kind: kind, Host: host, Message: message, Remedy: remedy}
+	f.list = append(f.list, one)
 }
 
 // problems adds the findings of a plan that need the user's attention.

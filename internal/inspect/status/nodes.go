@@ -23,8 +23,7 @@ func (v *statusData) addNodeFindings(f *findingList, s Status) {
 			f.fail(n.Name, "no Pods are scheduled on the node: "+n.Why,
 				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
 		case v.apiHost != "" && n.State == Unhealthy && !kubelet:
-			f.fail(n.Name, "the node is unhealthy: "+n.Why,
-				"Check \"journalctl -u kubelet\" on the host. "+applyRepairs)
+			f.fail(n.Name, "the node is unhealthy: "+n.Why, v.nodeRemedy(n))
 		case n.Cordoned:
 			f.warn(n.Name, "the node is cordoned: no new Pods are scheduled on it",
 				"When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
@@ -43,6 +42,25 @@ func (v *statusData) addNodeFindings(f *findingList, s Status) {
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
 	}
+}
+
+// nodeRemedy returns the remedy for an unhealthy node whose kubelet has not failed its probe.
+func (v *statusData) nodeRemedy(n NodeStatus) string {
+	const seeKubelet = "Check \"journalctl -u kubelet\" on the host"
+	has := func(condition string) bool { return strings.Contains(n.Why, condition) }
+	switch {
+	case n.Address == "": // apply does not manage this node
+		return seeKubelet
+	case v.unreachable(n.Name) != "":
+		return "Bring the host back, or remove it with \"kubewright node remove " + n.Name + "\""
+	case has("DiskPressure"):
+		return "Free disk space and inodes under /var/lib on the host; the kubelet evicts Pods and rejects new ones " +
+			"until 5 minutes after that"
+	case has("MemoryPressure"), has("PIDPressure"):
+		return "Find the Pods or processes that use up the host's memory or process IDs, and limit or move them; " +
+			"\"kubectl describe node " + n.Name + "\" lists the Pods"
+	}
+	return seeKubelet + ". " + applyRepairs
 }
 
 // NodeStatus describes the state of a node.

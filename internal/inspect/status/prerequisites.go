@@ -12,9 +12,7 @@ import (
 // addPrerequisiteFindings reports the components, such as a network plugin, that the user still has to install. It
 // returns the status without the node and add-on failures that their absence causes, which would bury that finding.
 func (v *statusData) addPrerequisiteFindings(f *findingList, s Status) Status {
-	var nodes []kubenode.NodeFound
-	_ = v.api.Get(kubenode.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
-	missing := component.Prerequisites(v.cluster).Missing(nodes)
+	missing := component.Prerequisites(v.cluster).Missing(v.apiNodes())
 	if !missing.Any() {
 		return s
 	}

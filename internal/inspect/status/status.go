@@ -49,6 +49,10 @@ type Status struct {
 	Requests []kubeapi.RequestFound `json:"requests"`
 	// Capacity indicates whether the cluster needs more or fewer workers. It is nil if no API server could be queried.
 	Capacity *CapacityStatus `json:"capacity,omitempty"`
+	// Leases describes the leaders of the controller manager and the scheduler.
+	Leases []LeaseStatus `json:"leases"`
+	// Checks lists the checks of whether Kubernetes admits, schedules and starts Pods. Findings has their details.
+	Checks []CheckStatus `json:"checks"`
 }
 
 // status computes the Status from the collected data. It has no side effects.
@@ -79,7 +83,10 @@ func (v *statusData) status() Status {
 	if v.apiHost != "" {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
-	s.Findings = v.findings(s)
+	s.Leases = v.leaseStatuses()
+	var checked []plan.Finding
+	s.Checks, checked = v.runChecks()
+	s.Findings = v.findings(s, checked)
 	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
 	return s
 }

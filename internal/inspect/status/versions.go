@@ -47,12 +47,16 @@ func addVersionFindings(f *findingList, s Status) {
 	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
 		"%d minor versions older"
 	for _, n := range s.Nodes {
+		remedy := applyRepairs
+		if n.Address == "" {
+			remedy = "Install a supported kubelet on the node yourself: it is not in the cluster file"
+		}
 		switch {
 		case oldest == "" || !semver.IsValid(n.Version):
 		case semver.Compare(semver.MajorMinor(n.Version), semver.MajorMinor(oldest)) > 0:
-			f.fail(n.Name, fmt.Sprintf(newer, n.Version, oldest), applyRepairs)
+			f.fail(n.Name, fmt.Sprintf(newer, n.Version, oldest), remedy)
 		case upgrade.Minor(newest)-upgrade.Minor(n.Version) > upgrade.MaxKubeletSkew:
-			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), applyRepairs)
+			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), remedy)
 		}
 	}
 }

@@ -33,6 +33,7 @@ type world struct {
 	pods     map[string][]container.StaticPodFound
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
+	checked  checkResults
 	saved    etcdmember.BackupsFound // the backups that each control plane reports
 }
 
@@ -79,6 +80,7 @@ func newWorld(t *testing.T) *world {
 					From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)})
 		}
 	}
+	w.checked = healthyChecks()
 	w.probes.targets.Pods = coreDNS()
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
 	return w
@@ -119,6 +121,7 @@ func (w *world) look() Status {
 		w.api.Add(kubenode.NodesReport{}.ID(), w.nodes, nil)
 		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
 		w.api.Add(kubenode.CapacityReport{}.ID(), w.space, nil)
+		w.checks = w.checked.found()
 	}
 	return w.status()
 }

@@ -1,0 +1,121 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// addAdmissionFindings reports the dry runs that failed. A policy or quota that denies the sample Pod is doing its job.
+func (c *checker) addAdmissionFindings() (unchecked string) {
+	var outages []admissionOutage
+	for _, p := range c.rejected {
+		hooks := c.webhooksBehind(p.Rejection, kubehealth.CreatePods)
+		switch {
+		case p.Cause == kubehealth.WebhookFailed || p.Cause == kubehealth.TimedOut && len(hooks) > 0:
+			outages = addOutage(outages, c.webhookOutage(p, hooks), p.Namespace)
+		case p.Cause == kubehealth.PolicyBroken:
+			outages = addOutage(outages, admissionOutage{cause: ": " + p.Message, remedy: "Create the parameters of " +
+				"that admission policy, or delete its binding"}, p.Namespace)
+		case p.Cause == kubehealth.TimedOut || p.Cause == kubehealth.Inconclusive:
+			unchecked = p.Message
+		case p.Cause == kubehealth.DependencyMissing:
+			c.addDependencyFinding(p)
+		case p.Cause == kubehealth.Denied && p.Workload != "":
+			by := ""
+			if len(hooks) > 0 {
+				by = " by " + c.blame(hooks)
+			}
+			c.warnWithKind(plan.KindAdmission, "",
+				fmt.Sprintf("a new Pod of %s would be denied%s: %s", p.Workload, by, p.Message),
+				"Exempt the namespace "+p.Namespace+" from that policy, or Pods that are deleted cannot be replaced")
+		}
+	}
+	for _, o := range outages {
+		c.failWithKind(plan.KindAdmission, "", fmt.Sprintf("new Pods in %s %s are rejected%s%s",
+			words.Plural(len(o.namespaces), "namespace", "namespaces"), words.Join(o.namespaces, maxListed), o.cause,
+			o.detail), o.remedy)
+	}
+	return unchecked
+}
+
+// admissionOutage is a fault that rejects Pods regardless of their content.
+type admissionOutage struct {
+	// cause and detail continue the sentence "new Pods are rejected". The detail may vary between requests.
+	cause, detail string
+	remedy        string
+	namespaces    []string
+}
+
+// addOutage adds a namespace to the outage with the same cause, or adds the outage.
+func addOutage(outages []admissionOutage, o admissionOutage, namespace string) []admissionOutage {
+	i := slices.IndexFunc(outages, func(known admissionOutage) bool { return known.cause == o.cause })
+	if i < 0 {
+		i, outages = len(outages), append(outages, o)
+	}
+	if !slices.Contains(outages[i].namespaces, namespace) {
+		outages[i].namespaces = append(outages[i].namespaces, namespace)
+	}
+	return outages
+}
+
+func (c *checker) webhookOutage(p kubehealth.RejectedPod, hooks []kubehealth.Webhook) admissionOutage {
+	if len(hooks) == 0 {
+		return admissionOutage{cause: " by a webhook", detail: ": " + p.Message,
+			remedy: "Repair the webhook's server. \"kubectl get validatingwebhookconfigurations," +
+				"mutatingwebhookconfigurations\" lists the configurations"}
+	}
+	return admissionOutage{cause: " by " + c.blame(hooks), detail: ": " + p.Message, remedy: webhookRemedy(hooks)}
+}
+
+// addDependencyFinding reports a missing ServiceAccount or PriorityClass. It skips other namespaces than the built-in
+// ones, which may have been created a moment ago.
+func (c *checker) addDependencyFinding(p kubehealth.RejectedPod) {
+	switch {
+	case p.Workload != "":
+		c.failWithKind(plan.KindAdmission, "", "new Pods of "+p.Workload+" are rejected: "+p.Message,
+			"Run \"kubewright apply\" to restore the workload and the objects that it needs. If its "+
+				"ServiceAccount was missing, then delete its Pods, whose tokens are no longer valid")
+	case p.Namespace == "default" || p.Namespace == "kube-system":
+		c.failWithKind(plan.KindAdmission, "", "new Pods in namespace "+p.Namespace+" are rejected: "+p.Message,
+			"The controller manager creates the ServiceAccount default; "+c.leaderLog(controllerManager)+
+				" shows why it does not")
+	}
+}
+
+// addWorkloadFindings reports workloads whose Pods are not being created. A controller keeps its last failure for up to
+// 17 minutes after the cause is gone, so a failure is an error only while its webhook cannot be called.
+func (c *checker) addWorkloadFindings() (unchecked string) {
+	var ignored []string
+	var others []kubehealth.BlockedWorkload
+	for _, w := range c.blocked {
+		hooks := c.webhooksNamedIn(w.Failure)
+		switch {
+		case w.Failure == "":
+			ignored = append(ignored, w.Ref.String())
+		case len(hooks) == 0 || !isDead(hooks[0]):
+			others = append(others, w)
+		case !c.blamed[configurationOf(hooks[0])]:
+			c.failWithKind(plan.KindAdmission, "",
+				fmt.Sprintf("%s cannot create Pods because of %s: %s", w.Ref, c.blame(hooks), w.Failure),
+				webhookRemedy(hooks))
+		}
+	}
+	if len(ignored) > 0 && c.hasSettledLeader(controllerManager) {
+		c.failWithKind(plan.KindScheduling, "",
+			"the controller manager has a leader, but has not processed "+words.Join(ignored, maxListed),
+			"Check that controllerManager.extraArgs does not disable the deployment controller; "+
+				c.leaderLog(controllerManager)+" shows its errors")
+	}
+	addEach(c, plan.KindAdmission, "workloads cannot create Pods", others, func(w kubehealth.BlockedWorkload) {
+		c.warnWithKind(plan.KindAdmission, "",
+			fmt.Sprintf("%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),
+			fmt.Sprintf("Remove that cause. The controller retries within 17 minutes, or at once after "+
+				"\"kubectl -n %s rollout restart %s %s\"", w.Ref.Namespace, strings.ToLower(w.Ref.Kind), w.Ref.Name))
+	})
+	return ""
+}

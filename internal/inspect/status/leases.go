@@ -1,0 +1,174 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+)
+
+const (
+	controllerManager = "kube-controller-manager"
+	scheduler         = "kube-scheduler"
+)
+
+// defaultLeaseDuration is the default of --leader-elect-lease-duration.
+const defaultLeaseDuration = 15 * time.Second
+
+// election describes the leader election of a control plane component.
+type election struct {
+	kubehealth.Election
+	component string
+	// effect states what stops without a leader.
+	effect string
+	// runsOn is a host on which the component is healthy, if there is one.
+	runsOn string
+	// guessed is set if a configuration file may name another Lease.
+	guessed bool
+}
+
+// elections returns the elections of the controller manager and the scheduler. The cluster file cannot disable them,
+// but its flags can rename their Leases and change their durations.
+func (v *statusData) elections() []election {
+	return []election{
+		v.election(controllerManager, v.cluster.ControllerManager.ExtraArgs, "workloads get no new Pods"),
+		v.election(scheduler, v.cluster.Scheduler.ExtraArgs, "no Pods are scheduled"),
+	}
+}
+
+func (v *statusData) election(component string, flags map[string]string, effect string) election {
+	name := flags["leader-elect-resource-name"]
+	e := election{component: component, effect: effect, Election: kubehealth.Election{
+		Namespace: cmp.Or(flags["leader-elect-resource-namespace"], "kube-system"), Name: cmp.Or(name, component),
+		Duration: defaultLeaseDuration, Wait: kubehealth.RenewalWait,
+	}}
+	if flags["config"] != "" {
+		e.Duration, e.guessed = 0, name == ""
+	}
+	if d, err := time.ParseDuration(flags["leader-elect-lease-duration"]); err == nil {
+		e.Duration = d
+	}
+	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
+		state := v.program(h.Name, component).State
+		if state != Unhealthy { // this instance may be about to take over
+			e.Wait = kubehealth.MaxLeaseWait
+		}
+		if state == Healthy && e.runsOn == "" {
+			e.runsOn = h.Name
+		}
+	}
+	return e
+}
+
+// LeaseStatus describes the leader election of the controller manager or the scheduler.
+type LeaseStatus struct {
+	Component string `json:"component"`
+	// Lease is the namespace and name of the Lease.
+	Lease string `json:"lease"`
+	// Holder is the identity of the last leader: its host name, an underscore and a random suffix.
+	Holder string `json:"holder,omitempty"`
+	State  Health `json:"state"`
+}
+
+func (v *statusData) leaseStatuses() []LeaseStatus {
+	var leases []kubehealth.Lease
+	_ = v.checks.Get(kubehealth.LeasesReport{}.ID(), &leases) // runChecks reports the error
+	var list []LeaseStatus
+	for i, e := range v.elections() {
+		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}
+		if i < len(leases) {
+			if s.Holder, s.State = leases[i].Holder, Unhealthy; leases[i].Fresh {
+				s.State = Healthy
+			}
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+func (c *checker) addLeaseFindings() (unchecked string) {
+	elections := c.elections()
+	if len(c.leases) != len(elections) {
+		return "the host's report is incomplete"
+	}
+	for i, e := range elections {
+		l := c.leases[i]
+		if l.Fresh {
+			continue
+		}
+		state := fmt.Sprintf("the Lease %s/%s %s", e.Namespace, e.Name, leaseProblem(l))
+		cause, remedy := c.leaseCause(e, l)
+		if e.guessed && cause == "" && e.runsOn != "" {
+			c.warnWithKind(plan.KindLeaderLease, "", e.component+" may have no leader: "+state,
+				"If its configuration file names another Lease, also set leader-elect-resource-name in its extraArgs. "+
+					remedy)
+			continue
+		}
+		c.failWithKind(plan.KindLeaderLease, "",
+			fmt.Sprintf("%s has no leader, so %s: %s%s", e.component, e.effect, state, cause), remedy)
+	}
+	return ""
+}
+
+func leaseProblem(l kubehealth.Lease) string {
+	switch {
+	case !l.Exists:
+		return "does not exist"
+	case l.Holder == "":
+		return "has no holder"
+	case l.Age < 0:
+		return "is stale (" + l.Holder + " no longer renews it)"
+	}
+	return fmt.Sprintf("is stale (last renewed %s ago by %s)", ageText(l.Age), l.Holder)
+}
+
+// leaseCause returns the known cause of a stale Lease as a continuation of the message, or "", and the remedy.
+func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause, remedy string) {
+	if r := l.Rejection; r != nil && r.Cause != kubehealth.Inconclusive {
+		if hooks := c.webhooksBehind(*r, kubehealth.RenewLeaderLeases); len(hooks) > 0 {
+			return "; updates are blocked by " + c.blame(hooks) + ": " + r.Message, webhookRemedy(hooks)
+		}
+		if r.Cause != kubehealth.TimedOut {
+			return "; updates are rejected: " + r.Message,
+				"Exempt the Lease from that admission policy, or delete its binding"
+		}
+	}
+	// The dry run is made as an administrator, whom a webhook's match conditions may exempt.
+	if hooks := c.deadWebhooks(kubehealth.RenewLeaderLeases); len(hooks) > 0 && e.runsOn != "" {
+		return "; updates may be blocked by " + c.blame(hooks), webhookRemedy(hooks)
+	}
+	switch {
+	case e.runsOn == "":
+		return "", "Fix the problems reported for " + e.component + " on the control planes"
+	case e.Duration > 0 && l.Duration > e.Duration:
+		return "; other candidates wait " + ageText(l.Duration) + " for its holder",
+			fmt.Sprintf("Run \"kubectl -n %s delete lease %s\" to start a new election", e.Namespace, e.Name)
+	}
+	return "", fmt.Sprintf("\"kubewright logs %s %s\" shows why it does not acquire the Lease", e.runsOn, e.component)
+}
+
+// hasSettledLeader reports whether a component has had a leader for long enough to have caught up with its work. It
+// returns true if the Lease is unknown.
+func (c *checker) hasSettledLeader(component string) bool {
+	for i, e := range c.elections() {
+		if e.component == component && i < len(c.leases) && (c.leases[i].Fresh || !e.guessed) {
+			return c.leases[i].Fresh && c.leases[i].HeldFor > time.Minute
+		}
+	}
+	return true
+}
+
+// leaderLog returns the command that shows the log of a component's leader.
+func (c *checker) leaderLog(component string) string {
+	host := c.apiHost
+	for _, l := range c.leaseStatuses() {
+		if name, _, _ := strings.Cut(l.Holder, "_"); l.Component == component && c.cluster.Host(name) != nil {
+			host = name
+		}
+	}
+	return "\"kubewright logs " + host + " " + component + "\""
+}

@@ -1,0 +1,120 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// addPodFindings reports Pods that the cluster does not schedule or start, and Pods that share an address.
+func (c *checker) addPodFindings() (unchecked string) {
+	c.addUnscheduledFinding(c.pods.Unscheduled)
+	for _, f := range c.pods.StartFailures {
+		if c.readyNodes[f.Node] {
+			c.addStartFinding(f)
+		}
+	}
+	var shared []kubehealth.SharedAddress
+	for _, s := range c.pods.Shared {
+		s.Pods = slices.DeleteFunc(s.Pods, func(p kubehealth.PodOnNode) bool { return !c.readyNodes[p.Node] })
+		if len(s.Pods) > 1 {
+			shared = append(shared, s)
+		}
+	}
+	addEach(c, plan.KindPodAddress, "addresses are shared by several Pods", shared, c.addSharedAddressFinding)
+	return c.pods.EventsError
+}
+
+// stuckText names the example of some stuck Pods, and counts the rest.
+func stuckText(s kubehealth.StuckPods) string {
+	text := "Pod " + s.Namespace + "/" + s.Name
+	if s.Count > 1 {
+		text += fmt.Sprintf(" and %d more", s.Count-1)
+	}
+	return text
+}
+
+func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
+	if s.Count == 0 || !c.hasSettledLeader(scheduler) {
+		return
+	}
+	message := "the scheduler has a leader, but has made no decision about " + stuckText(s) + " for over a minute"
+	remedy := c.leaderLog(scheduler) + " shows its errors"
+	if s.Message != "" {
+		message = "the scheduler cannot bind " + stuckText(s) + ": " + s.Message
+	}
+	if hooks := c.webhooksNamedIn(s.Message); len(hooks) > 0 {
+		message, remedy = message+"; it is blocked by "+c.blame(hooks), webhookRemedy(hooks)
+	}
+	c.failWithKind(plan.KindScheduling, "", message, remedy)
+}
+
+func (c *checker) addStartFinding(f kubehealth.StartFailure) {
+	runtimeLog := "\"journalctl -u " + facts.RuntimeNamed(c.hosts[f.Node].Kubernetes.Runtime).Unit +
+		"\" on the host shows the runtime's log"
+	kind, pods := plan.KindPodSandbox, stuckText(f.StuckPods)
+	var message, remedy string
+	switch {
+	case f.Stage == kubehealth.NoStatus:
+		message = "the kubelet has reported no status for " + pods + " for over a minute"
+		remedy = "\"journalctl -u kubelet\" on the host shows whether it cannot start Pods or cannot report on them"
+	case f.Stage == kubehealth.Sandbox:
+		message = "the sandbox of " + pods + " cannot be created: " + f.Message
+		remedy = fmt.Sprintf("Check the Pod's own settings with \"kubectl -n %s describe pod %s\"; %s", f.Namespace,
+			f.Name, runtimeLog)
+	case f.Stage == kubehealth.Image:
+		kind, message = plan.KindPodImage, "the image of "+pods+" is not available on this node: "+f.Message
+		remedy = "Check this node's access to the registry, or load the image on it; " + runtimeLog
+	default:
+		message = "the containers of " + pods + " cannot be created: " + f.Message
+	}
+	if !f.NodeAtFault {
+		c.warnWithKind(kind, f.Node, message, remedy)
+		return
+	}
+	if f.Stage != kubehealth.NoStatus {
+		remedy = c.nodeFaultRemedy(f) + "; " + runtimeLog
+	}
+	c.failWithKind(kind, f.Node, "the node cannot start Pods: "+message, remedy)
+}
+
+// nodeFaultRemedy returns the remedy for a node whose runtime fails. The message alone does not show whether apply can
+// repair the cause, but the plan does.
+func (c *checker) nodeFaultRemedy(f kubehealth.StartFailure) string {
+	cordon := "\"kubewright node cordon " + f.Node + "\" keeps new Pods away meanwhile"
+	switch {
+	case strings.Contains(f.Message, "no space left on device"):
+		return "Free disk space and inodes on the host. " + cordon
+	case c.cluster.Host(f.Node) == nil:
+		return "Repair the node; it is not in the cluster file"
+	}
+	return "Run \"kubewright plan\" to see whether Kubewright can repair the cause. " + cordon
+}
+
+func (c *checker) addSharedAddressFinding(s kubehealth.SharedAddress) {
+	var names, commands []string
+	host := s.Pods[0].Node
+	for _, p := range s.Pods {
+		names = append(names, fmt.Sprintf("%s/%s on %s", p.Namespace, p.Name, p.Node))
+		commands = append(commands, fmt.Sprintf("\"kubectl -n %s delete pod %s\"", p.Namespace, p.Name))
+		if p.Node != host {
+			host = ""
+		}
+	}
+	first := "Check the address management of your network plugin"
+	switch plugin := c.cluster.Network.Plugin; {
+	case host == "":
+		first = "Check that the Pod CIDRs of these nodes do not overlap"
+	case plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed:
+		first = "Run \"kubewright apply\" to restore the node's address leases"
+	}
+	c.failWithKind(plan.KindPodAddress, host,
+		fmt.Sprintf("%d Pods have the same IP address, %s: %s", len(s.Pods), s.Address, words.Join(names, maxListed)),
+		first+". Then recreate the Pods, so that they get new addresses: "+words.Join(commands, maxListed))
+}
