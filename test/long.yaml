@@ -257,6 +257,9 @@ tests:
     needs: [bundles]
     covers: [engine, nodes, network, test/e2e/sequence_test.go, test/e2e/podnetwork_test.go,
       test/e2e/nodeschanged_test.go, test/e2e/renamed_test.go]
+  - name: TestControlLoops
+    needs: [bundles]
+    covers: [internal/inspect/status, internal/resource/kubehealth, internal/client/kube, test/e2e/controlloops_test.go]
 
   # Topologies and networks
   - name: TestEndpoint
