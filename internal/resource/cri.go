@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -21,6 +22,8 @@ type CRI interface {
 	// Network returns the path of a Pod's network namespace. It is empty if the Pod uses the host network or its
 	// namespace no longer exists.
 	Network(ctx context.Context, pod string) (string, error)
+	// Addresses returns a Pod's IP addresses. It returns none if the Pod uses the host network.
+	Addresses(ctx context.Context, pod string) ([]netip.Addr, error)
 	// Containers returns a Pod's containers, running or not.
 	Containers(ctx context.Context, pod string) ([]*cri.Container, error)
 	// Container returns the status of a running or exited container.

@@ -96,6 +96,8 @@ type Files interface {
 	List(path string) ([]string, error)
 	// Free returns the disk space available to unprivileged users at a path, in bytes. The path need not exist yet.
 	Free(path string) (uint64, error)
+	// Lock waits for an exclusive flock(2) on a file, which it creates if necessary.
+	Lock(ctx context.Context, path string) (unlock func(), err error)
 }
 
 // UnitState is the state of a unit as systemd reports it.
@@ -227,6 +229,8 @@ type Kernel interface {
 	// Addresses returns an interface's addresses with their prefix lengths, except link-local addresses. It returns
 	// none if the interface does not exist.
 	Addresses(link string) ([]netip.Prefix, error)
+	// AddAddress adds an address to a network interface. It does nothing if the interface has the address.
+	AddAddress(link string, address netip.Prefix) error
 	// RemoveAddress removes an address from a network interface.
 	RemoveAddress(link string, address netip.Prefix) error
 	// RemoveRoutes deletes the routes to a CIDR and to its subnets.

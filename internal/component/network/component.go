@@ -7,7 +7,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -19,6 +21,7 @@ func Component() component.Component {
 		Ports:    ports,
 		Images:   images,
 		Probes:   Probes,
+		Reports:  reports,
 		Rollouts: rollouts,
 		// Created by flannel and by the bridge and portmap CNI plugins.
 		Links:  []string{bridge, "flannel.1", "flannel-v6.1"},
@@ -46,6 +49,13 @@ func images(in component.Context, h v1alpha1.Host) (names []string) {
 		names = append(names, slices.Sorted(maps.Values(calicoImages()))...)
 	}
 	return names
+}
+
+func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+	if !c.IsNode(h) || c.Network.Plugin == v1alpha1.NoPlugin || pluginOf(c).ownAddresses {
+		return nil
+	}
+	return []resource.Report{kubenode.LeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
 }
 
 func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {

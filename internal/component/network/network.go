@@ -163,7 +163,8 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 }
 
 // addresses returns the step that brings a node's Pods in line with its Pod CIDR, which changes if the Node object is
-// deleted and registered again. The step also applies a change of network.policy to existing Pods.
+// deleted and registered again. The step also repairs address leases, and applies a change of network.policy to
+// existing Pods.
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Group: cluster.GroupOf(h),
@@ -180,11 +181,16 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.syncPodCIDR != nil {
 		s.Resources = append(s.Resources, p.syncPodCIDR(in, h))
 	}
-	s.Resources = append(s.Resources, kubenode.PodAddresses{
+	s.Resources = append(s.Resources, leases(in.Cluster, h, asKubelet(in, h)), kubenode.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
 		Policy: in.Cluster.Network.Policy,
 	})
 	return s
+}
+
+// leases returns the resource for a node's host-local address leases.
+func leases(c *cluster.Cluster, h v1alpha1.Host, api kubeapi.API) kubenode.Leases {
+	return kubenode.Leases{Node: h.Name, API: api, Network: cniNetwork, Policy: c.Network.Policy}
 }
 
 // asKubelet returns the API as the kubelet on h reaches it.

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
-
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -52,11 +50,7 @@ func (CalicoAddresses) Diff(o resource.Observed) []resource.Change {
 // Apply stops the affected sandboxes. The kubelet creates new ones.
 func (a CalicoAddresses) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for id, name := range o.Values {
-		err := resource.StopContainers(ctx, env, []*cri.PodSandbox{{Id: id}}, resource.StopTime)
-		if err == nil {
-			_, err = env.Output(ctx, "crictl", "--timeout", "1m", "stopp", id)
-		}
-		if err != nil {
+		if err := StopSandbox(ctx, env, id); err != nil {
 			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", name, err)}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -27,6 +28,11 @@ const (
 	// criRetry is the delay before reconnecting to a runtime. It is short because the runtime may be starting and
 	// connecting to a socket is cheap.
 	criRetry = 200 * time.Millisecond
+	// queryTime limits a request whose caller sets no deadline. Otherwise a runtime that hangs would block the plan that
+	// restarts it.
+	queryTime = 30 * time.Second
+	// killTime is how long a runtime may take to kill a container after its grace period, the same as for the kubelet.
+	killTime = 2 * time.Minute
 )
 
 // Local is a CRI client for this machine's container runtimes. It connects to each runtime once, on first use.
@@ -85,6 +91,11 @@ func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(
 	if err != nil {
 		var none A
 		return none, err
+	}
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, queryTime)
+		defer cancel()
 	}
 	a, err := ask(cri.NewRuntimeServiceClient(c), ctx, q)
 	if err != nil {
@@ -149,6 +160,23 @@ func (l *Local) Network(ctx context.Context, pod string) (string, error) {
 	return networkNamespace(s)
 }
 
+// Addresses returns the IP addresses in a sandbox's status.
+func (l *Local) Addresses(ctx context.Context, pod string) ([]netip.Addr, error) {
+	s, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.PodSandboxStatus,
+		&cri.PodSandboxStatusRequest{PodSandboxId: pod})
+	if err != nil || !hasPodNetwork(s) {
+		return nil, err
+	}
+	network := s.GetStatus().GetNetwork()
+	var addresses []netip.Addr
+	for _, ip := range append([]*cri.PodIP{{Ip: network.GetIp()}}, network.GetAdditionalIps()...) {
+		if a, err := netip.ParseAddr(ip.GetIp()); err == nil {
+			addresses = append(addresses, a)
+		}
+	}
+	return addresses, nil
+}
+
 // networkOfProcess returns the network namespace of a sandbox's process. cri-dockerd has no verbose sandbox status, but
 // its sandboxes are containers, and it reports their PIDs.
 func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error) {
@@ -209,6 +237,8 @@ func (l *Local) Container(ctx context.Context, container string) (*cri.Container
 
 // StopContainer stops a container. The runtime kills it if it has not exited within the grace period.
 func (l *Local) StopContainer(ctx context.Context, container string, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within+killTime)
+	defer cancel()
 	_, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopContainer,
 		&cri.StopContainerRequest{ContainerId: container, Timeout: int64(within.Seconds())})
 	return err

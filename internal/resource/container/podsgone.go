@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -55,4 +57,14 @@ func stopGracefully(ctx context.Context, env *resource.Env) {
 		}
 		ending.Wait()
 	}
+}
+
+// StopSandbox stops a Pod's containers and then its sandbox, which releases its addresses. The kubelet creates a new
+// sandbox.
+func StopSandbox(ctx context.Context, env *resource.Env, id string) error {
+	if err := resource.StopContainers(ctx, env, []*cri.PodSandbox{{Id: id}}, resource.StopTime); err != nil {
+		return err
+	}
+	_, err := env.Output(ctx, "crictl", "--timeout", "1m", "stopp", id)
+	return err
 }

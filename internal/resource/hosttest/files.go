@@ -2,6 +2,7 @@ package hosttest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"io/fs"
@@ -372,4 +373,9 @@ func (f files) Free(string) (uint64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	return f.m.free, nil
+}
+
+// Lock reports the lock and its release as operations. It never waits.
+func (f files) Lock(_ context.Context, name string) (func(), error) {
+	return func() { _ = f.m.before("unlock %s", name) }, f.m.before("lock %s", name)
 }

@@ -87,6 +87,16 @@ func (k kernel) Addresses(link string) ([]netip.Prefix, error) {
 	return slices.Clone(k.m.assigned[link]), nil
 }
 
+func (k kernel) AddAddress(link string, address netip.Prefix) error {
+	if err := k.m.before("add address %s to %s", address, link); err != nil {
+		return err
+	}
+	if has, _ := k.Addresses(link); !slices.Contains(has, address) {
+		k.m.SetAddresses(link, append(has, address)...)
+	}
+	return nil
+}
+
 func (k kernel) RemoveAddress(link string, address netip.Prefix) error {
 	if err := k.m.before("remove address %s from %s", address, link); err != nil {
 		return err

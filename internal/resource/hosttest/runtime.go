@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -15,6 +16,8 @@ type Runtime struct {
 	Pods []*cri.PodSandbox
 	// Networks maps the IDs of Pods that have their own network namespace to the path of that namespace.
 	Networks map[string]string
+	// Addresses maps the IDs of the same Pods to their IP addresses.
+	Addresses map[string][]netip.Addr
 	// Containers lists all containers. PodSandboxId assigns each to its Pod.
 	Containers []*cri.Container
 	// Ended maps container IDs to their status.
@@ -74,6 +77,14 @@ func (r runtimes) Network(ctx context.Context, pod string) (string, error) {
 		return "", err
 	}
 	return at.Networks[pod], nil
+}
+
+func (r runtimes) Addresses(ctx context.Context, pod string) ([]netip.Addr, error) {
+	at, err := r.at(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return at.Addresses[pod], nil
 }
 
 func (r runtimes) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {

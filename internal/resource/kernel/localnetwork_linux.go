@@ -84,6 +84,19 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 	return list, nil
 }
 
+// AddAddress adds an address to a network interface.
+func (Local) AddAddress(link string, address netip.Prefix) error {
+	l, err := netlink.LinkByName(link)
+	if err != nil {
+		return err
+	}
+	a, err := netlink.ParseAddr(address.String())
+	if err != nil {
+		return err
+	}
+	return netlink.AddrReplace(l, a)
+}
+
 // RemoveAddress removes an address from an interface. A missing address is not an error.
 func (Local) RemoveAddress(link string, address netip.Prefix) error {
 	l, err := netlink.LinkByName(link)

@@ -4,8 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -41,25 +45,59 @@ type flannelDetails struct {
 	Subnets   []string `json:"subnets,omitempty"`
 	Ranges    []string `json:"ranges,omitempty"`
 	Announced bool     `json:"announced,omitempty"`
+	// Damaged is set if the file is missing or incomplete, although flanneld has had time to write it.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
-// Observe records flannelDetails. It records nothing if flanneld has not written the file since boot, the Node does
-// not exist, or the API is unreachable.
+// Observe records flannelDetails. It records nothing if flanneld has yet to write the file, the Node does not exist, or
+// the API is unreachable.
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	text, err := resource.ReadIfExists(env, flannelFile)
-	if err != nil || text == nil {
+	if err != nil || text == nil && !flannelSettled(ctx, env) {
 		return o, err
 	}
 	live, _, err := ownNode(ctx, env, f.API, f.Node, kube.Cached)
 	if err != nil || live == nil {
 		return o, err
 	}
+	if text == nil && live.Annotations[flannelAnnotation] != "true" {
+		return o, nil // flanneld has never had a subnet, so it is waiting for something else
+	}
 	return o.WithDetails(flannelDetails{
 		Subnets:   flannelSubnets(string(text)),
 		Ranges:    slices.Sorted(slices.Values(podRanges(live))),
 		Announced: live.Annotations[flannelAnnotation] == "true",
+		Damaged:   !flannelFileComplete(string(text)),
 	}), nil
+}
+
+// flannelStartTime is how long flanneld may run before it writes its file.
+const flannelStartTime = 30 * time.Second
+
+// flannelSettled reports whether flanneld has been running for long enough to have written its file.
+func flannelSettled(ctx context.Context, env *resource.Env) bool {
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	// The runtime's own probe reports its errors.
+	pods, _ := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
+	return slices.ContainsFunc(pods, func(pod *cri.PodSandbox) bool {
+		containers, _ := env.CRI.Containers(ctx, pod.GetId())
+		return slices.ContainsFunc(containers, func(c *cri.Container) bool {
+			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
+				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > flannelStartTime
+		})
+	})
+}
+
+// flannelFileComplete reports whether flanneld's file has all values that the CNI plugin requires.
+func flannelFileComplete(text string) bool {
+	for _, line := range []string{`(IPV6_)?NETWORK=\S+/\d+`, `(IPV6_)?SUBNET=\S+/\d+`, `MTU=\d+`, `IPMASQ=(true|false)`} {
+		if !regexp.MustCompile(`(?m)^FLANNEL_` + line + `$`).MatchString(text) {
+			return false
+		}
+	}
+	return true
 }
 
 // flannelSubnets returns the subnets in flanneld's file. The file gives each subnet with its first address, which
@@ -82,6 +120,10 @@ func flannelSubnets(text string) []string {
 // Diff reports a restart of flannel. A node without a Pod CIDR is assumed to get one soon.
 func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	d := resource.DetailsOf[*flannelDetails](o)
+	if d != nil && d.Damaged {
+		return []resource.Change{{What: flannelFile, Old: "missing or damaged", New: "rewritten",
+			Why: "flannel is restarted: no Pod can start without this file"}}
+	}
 	if d == nil || slices.Equal(d.Subnets, d.Ranges) && d.Announced {
 		return nil
 	}
@@ -107,8 +149,11 @@ func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.
 	}
 	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		o, err := f.Observe(ctx, env)
-		if err != nil || len(f.Diff(o)) == 0 {
+		if err != nil {
 			return "", err
+		}
+		if _, err := env.Files.Stat(flannelFile); err == nil && len(f.Diff(o)) == 0 {
+			return "", nil
 		}
 		return "flannel has not announced the Pod CIDR of node " + f.Node, nil
 	})

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 
@@ -47,6 +49,7 @@ func (p PodAddresses) ID() resource.ID { return resource.ID{Kind: "pod-addresses
 type strays struct {
 	ranges    []netip.Prefix
 	addresses []netip.Prefix // addresses of the bridge
+	gateways  []netip.Prefix // addresses that the bridge lacks
 	strayPods
 }
 
@@ -63,21 +66,11 @@ type strayPods struct {
 // findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
 // exist, or the API is unreachable.
 func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read kube.Freshness) (strays, error) {
-	live, _, err := ownNode(ctx, env, p.API, p.Node, read)
-	if err != nil || live == nil {
+	ranges, err := ownPodCIDRs(ctx, env, p.API, p.Node, read)
+	if err != nil || len(ranges) == 0 {
 		return strays{}, err
 	}
-	var found strays
-	for _, text := range podRanges(live) {
-		r, err := netip.ParsePrefix(text)
-		if err != nil {
-			return strays{}, fmt.Errorf("parsing the Pod CIDR of node %s: %w", p.Node, err)
-		}
-		found.ranges = append(found.ranges, r)
-	}
-	if len(found.ranges) == 0 {
-		return strays{}, nil
-	}
+	found := strays{ranges: ranges}
 	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.unmanaged) > 0 {
 		return found, err // the remaining Pods still need the bridge as their gateway
 	}
@@ -85,8 +78,53 @@ func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read ku
 	if err != nil {
 		return strays{}, fmt.Errorf("listing the addresses of %s: %w", p.Bridge, err)
 	}
+	if found.gateways, err = p.missingGateways(env, ranges, addresses); err != nil {
+		return strays{}, err
+	}
 	found.addresses = slices.DeleteFunc(addresses, func(a netip.Prefix) bool { return within(found.ranges, a.Addr()) })
 	return found, nil
+}
+
+// missingGateways returns the addresses that Pods on the bridge use as their gateway, and that the bridge lacks. The
+// bridge plugin adds them only when the next Pod starts.
+func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Prefix) ([]netip.Prefix, error) {
+	var missing []netip.Prefix
+	for _, r := range ranges {
+		if gateway := netip.PrefixFrom(r.Addr().Next(), r.Bits()); !slices.Contains(has, gateway) {
+			missing = append(missing, gateway)
+		}
+	}
+	if len(missing) == 0 || p.Policy {
+		return nil, nil
+	}
+	links, err := env.Kernel.Links()
+	if err != nil || !slices.Contains(links, p.Bridge) {
+		return nil, err
+	}
+	leases, err := readLeases(env, path.Join(localAddresses, p.Network))
+	return slices.DeleteFunc(missing, func(gateway netip.Prefix) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(leases)), gateway.Contains)
+	}), err
+}
+
+// ownPodCIDRs returns the Pod CIDRs of the host's Node. It returns none if the Node does not exist or the API is
+// unreachable.
+func ownPodCIDRs(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
+	[]netip.Prefix, error,
+) {
+	live, _, err := ownNode(ctx, env, a, node, read)
+	if err != nil || live == nil {
+		return nil, err
+	}
+	var ranges []netip.Prefix
+	for _, text := range podRanges(live) {
+		r, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, fmt.Errorf("parsing the Pod CIDR of node %s: %w", node, err)
+		}
+		ranges = append(ranges, r)
+	}
+	return ranges, nil
 }
 
 func within(ranges []netip.Prefix, a netip.Addr) bool {
@@ -138,6 +176,8 @@ type strayDetails struct {
 	// Ranges are the node's Pod CIDRs. Bridge lists the other networks in which the bridge has an address.
 	Ranges []string `json:"ranges,omitempty"`
 	Bridge []string `json:"bridge,omitempty"`
+	// Gateways are the addresses that the bridge lacks.
+	Gateways []netip.Prefix `json:"gateways,omitempty"`
 	// Pods are the stray Pods that have a controller.
 	Pods []string `json:"pods,omitempty"`
 	// Why is the reason to replace Pods that are connected by the wrong method.
@@ -151,7 +191,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	var d strayDetails
+	d := strayDetails{Gateways: found.gateways}
 	for _, r := range found.ranges {
 		d.Ranges = append(d.Ranges, r.String())
 	}
@@ -188,6 +228,10 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 			Why: "the node was registered again and got a different Pod CIDR",
 		})
 	}
+	for _, gateway := range d.Gateways {
+		changes = append(changes, resource.Change{What: "address of " + p.Bridge, New: gateway.String(),
+			Why: "the node's Pods use it as their gateway"})
+	}
 	if len(d.Pods) > 0 {
 		changes = append(changes, resource.Change{
 			What: "Pods", Old: strings.Join(d.Pods, ", "), New: "re-created", Disturbs: true,
@@ -198,8 +242,7 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply evicts the stray Pods, waits until they have terminated, and removes the old addresses from the bridge. The
-// bridge gets its new address when the next Pod starts.
+// Apply evicts the stray Pods, waits until they have terminated, and corrects the addresses of the bridge.
 func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	found, err := p.findStrays(ctx, env, kube.Current)
 	if err != nil {
@@ -217,6 +260,11 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	for _, a := range found.addresses {
 		if err := env.Kernel.RemoveAddress(p.Bridge, a); err != nil {
 			return fmt.Errorf("removing address %s from %s: %w", a, p.Bridge, err)
+		}
+	}
+	for _, a := range found.gateways {
+		if err := env.Kernel.AddAddress(p.Bridge, a); err != nil {
+			return fmt.Errorf("adding address %s to %s: %w", a, p.Bridge, err)
 		}
 	}
 	return nil

@@ -108,6 +108,8 @@ func (f *rootFiles) List(name string) ([]string, error) {
 	return names, err
 }
 
+func (f *rootFiles) Lock(context.Context, string) (func(), error) { return func() {}, nil }
+
 func (f *rootFiles) Free(string) (uint64, error) { return f.Room, nil }
 
 // Tree returns every file below the root with its mode and content, or its link target.
