@@ -15,6 +15,8 @@ type Checkpoints struct {
 	Down    bool      `json:"down,omitempty"`
 	// Refused is the log message with which a kubelet that is down rejected a checkpoint.
 	Refused string `json:"refused,omitempty"`
+	// Damaged lists, separated by commas, the other state files that a kubelet that is down cannot read.
+	Damaged string `json:"damaged,omitempty"`
 }
 
 // Checkpoint describes the state file of one manager.

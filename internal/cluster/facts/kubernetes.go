@@ -39,6 +39,8 @@ type Kubernetes struct {
 	Runtime string `json:"runtime,omitempty"`
 	// RuntimeDown reports whether the container runtime does not answer.
 	RuntimeDown bool `json:"runtimeDown,omitempty"`
+	// Store describes faults in the container runtime's store.
+	Store RuntimeStore `json:"store,omitzero"`
 	// EarlierCNI lists the files in CNIDir on a host where Kubewright has not set up a runtime. They are left over from
 	// another cluster.
 	EarlierCNI []string `json:"earlierCNI,omitempty"`

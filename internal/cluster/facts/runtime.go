@@ -44,3 +44,18 @@ const (
 	CNIDir   = "/etc/cni/net.d"
 	FirstCNI = CNIDir + "/03-kubewright.conflist"
 )
+
+// RuntimeStore describes faults in the directory where a container runtime keeps its images and containers. It is zero
+// if none were found. Only Damage is set for runtimes other than containerd.
+type RuntimeStore struct {
+	// Damage is the evidence that the whole store is corrupt, in the runtime's words if it has reported any.
+	Damage string `json:"damage,omitempty"`
+	// Aside is the directory to which a corrupt store would be moved.
+	Aside string `json:"aside,omitempty"`
+	// OnlyBundle is set if a corrupt store is known to hold no other images than those that Kubewright loaded.
+	OnlyBundle bool `json:"onlyBundle,omitempty"`
+	// Sharing lists the other containerd namespaces whose containers run from a corrupt store.
+	Sharing []string `json:"sharing,omitempty"`
+	// CorruptImages lists the images that Kubewright loaded, and that an intact store lists but cannot run.
+	CorruptImages []string `json:"corruptImages,omitempty"`
+}

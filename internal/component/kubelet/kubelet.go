@@ -187,6 +187,9 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
 	list = append(list, checkpoints(in, h, written[0])...)
+	if f.Kubernetes.Checkpoints.Damaged != "" {
+		list = append(list, checkpoint.Readable{})
+	}
 	var restart []resource.ID
 	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
 		list, restart = append(list, file), append(restart, file.ID())

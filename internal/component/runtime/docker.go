@@ -47,7 +47,7 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 		},
 		ensures: []resource.Probe{
 			systemd.UnitActive{Name: facts.DockerUnit}, systemd.UnitActive{Name: known.Unit},
-			container.RuntimeAnswers{Name: criDockerd, Socket: known.Endpoint()},
+			container.RuntimeAnswers{Name: criDockerd, Socket: known.Endpoint(), OwnDocker: !r.Docker.External},
 		},
 		images: func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
 			return docker.Images{Images: images, API: facts.DockerSocket, External: r.Docker.External,

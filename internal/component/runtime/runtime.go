@@ -93,6 +93,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} else if rootMoves(in, h) {
 			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
 		}
+		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged && !transition.ChangesRuntime(in, h) {
+			s, problems = rebuildStep(in, h, s, len(programs)), append(problems, f)
+		}
 		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
 		// how a reset must stop its Pods.
 		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))

@@ -137,6 +137,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	if k.Runtime != "" {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 		k.RuntimeDown = unhealthy != "" || err != nil
+		k.Store = g.runtimeStore(k)
 	}
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
 		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))

@@ -66,6 +66,7 @@ func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
 	v.addKeyFindings(f)
 	addVersionFindings(f, s)
 	v.addCertificateFindings(f, s)
+	v.addNodeStateFindings(f)
 	return f.sorted()
 }
 

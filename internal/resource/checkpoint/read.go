@@ -59,7 +59,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	}
 	if is.Down {
 		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
-		is.Refused = refusal(lines)
+		is.Refused, is.Damaged = refusal(lines), strings.Join(damagedFiles(env, lines), ", ")
 	}
 	return is, nil
 }

@@ -58,9 +58,19 @@ func (a attachment) portmap() []byte {
 	return nil
 }
 
-// withHostPorts returns the attachments of running Pods for which portmap wrote rules. The cache also holds Pods that
-// no longer exist.
-func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
+// callPortmap runs a CNI command of the portmap plugin for the attachment.
+func (a attachment) callPortmap(ctx context.Context, env *resource.Env, command string) error {
+	said, err := env.Exec.Run(ctx, resource.Command{Name: cniBin + "/portmap", Stdin: bytes.NewReader(a.portmap()),
+		Env: []string{"CNI_COMMAND=" + command, "CNI_CONTAINERID=" + a.Sandbox, "CNI_NETNS=" + a.Namespace,
+			"CNI_IFNAME=" + a.Interface, "CNI_PATH=" + cniBin}})
+	if err == nil && said.Code != 0 {
+		err = fmt.Errorf("portmap failed: %s", strings.Join(strings.Fields(said.Stdout+said.Stderr), " "))
+	}
+	return err
+}
+
+// cachedHostPorts returns the attachments for which portmap wrote rules, including those of Pods that no longer exist.
+func cachedHostPorts(env *resource.Env) []attachment {
 	var list []attachment
 	for _, dir := range []string{"/var/lib/cni/results", "/var/lib/cni/cache/results"} { // the second is cri-dockerd's
 		names, _ := env.Files.List(dir)
@@ -72,6 +82,12 @@ func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 			}
 		}
 	}
+	return list
+}
+
+// withHostPorts returns the attachments of running Pods for which portmap wrote rules.
+func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
+	list := cachedHostPorts(env)
 	if len(list) == 0 {
 		return nil
 	}
@@ -136,13 +152,7 @@ func (HostPorts) Diff(o resource.Observed) []resource.Change {
 // Apply calls portmap to write the missing rules.
 func (HostPorts) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for _, a := range withoutRules(ctx, env) {
-		said, err := env.Exec.Run(ctx, resource.Command{Name: cniBin + "/portmap", Stdin: bytes.NewReader(a.portmap()),
-			Env: []string{"CNI_COMMAND=ADD", "CNI_CONTAINERID=" + a.Sandbox, "CNI_NETNS=" + a.Namespace,
-				"CNI_IFNAME=" + a.Interface, "CNI_PATH=" + cniBin}})
-		if err == nil && said.Code != 0 {
-			err = fmt.Errorf("portmap failed: %s", strings.Join(strings.Fields(said.Stdout+said.Stderr), " "))
-		}
-		if err != nil {
+		if err := a.callPortmap(ctx, env, "ADD"); err != nil {
 			return fmt.Errorf("restoring the host ports of Pod %s: %w; delete the Pod to restore them", a.pod, err)
 		}
 	}

@@ -3,7 +3,14 @@ package container
 import (
 	"context"
 	"fmt"
+	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -13,6 +20,8 @@ type RuntimeAnswers struct {
 	Name string `json:"name"`
 	// Socket is the runtime's endpoint: "unix:///run/containerd/containerd.sock".
 	Socket string `json:"socket"`
+	// OwnDocker is set if the endpoint is served by the bundle's Docker, which a restart then includes.
+	OwnDocker bool `json:"-"`
 }
 
 // ID identifies the check by the runtime's name.
@@ -29,8 +38,78 @@ func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (string, e
 		return "", ctx.Err()
 	case limited.Err() != nil:
 		return fmt.Sprintf("%s did not respond within %v", p.Name, resource.AnswerTime), nil
+	case status.Code(err) == codes.Unimplemented:
+		return err.Error() + pluginFailure(limited, env, p.Socket), nil
 	case err != nil:
 		return err.Error(), nil
 	}
 	return "", nil
+}
+
+// pluginFailure explains, as a suffix for a message, why containerd runs without its CRI plugin. It returns "" if no
+// plugin has failed.
+func pluginFailure(ctx context.Context, env *resource.Env, endpoint string) string {
+	failures, _ := env.Containerd.PluginErrors(ctx, strings.TrimPrefix(endpoint, "unix://"))
+	for _, failure := range failures {
+		name, _, _ := strings.Cut(failure, ":")
+		if name == MetadataPlugin || strings.Contains(name, ".cri") {
+			return "; a plugin failed to load: " + kube.OneLine(failure)
+		}
+	}
+	return ""
+}
+
+// Escalation restarts the runtime, which leaves its containers running. A restart cannot repair a corrupt store, but
+// containerd's step rebuilds it.
+func (p RuntimeAnswers) Escalation(why string) resource.Escalation {
+	if strings.Contains(why, MetadataPlugin) && IsCorruption(why) {
+		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
+	}
+	runtime := facts.ContainerRuntimes()[0]
+	for _, r := range facts.ContainerRuntimes() {
+		if r.Endpoint() == p.Socket {
+			runtime = r
+		}
+	}
+	e := systemd.Restart(runtime.Unit)
+	if p.OwnDocker {
+		units := []string{facts.DockerContainerdUnit, facts.DockerUnit, runtime.Unit}
+		e.Action, e.Fix = "restart "+strings.Join(units, ", "), RuntimeRestarted{Units: units}
+	} else if len(runtime.Below) > 0 {
+		e.Advice = `if "docker ps" hangs too, restart Docker yourself`
+	}
+	return e
+}
+
+// RuntimeRestarted restarts all services of a runtime, because any of them may be the one that hangs. Like
+// systemd.Restarted, it is only an escalation.
+type RuntimeRestarted struct {
+	// Units lists the services in the order in which they start.
+	Units []string `json:"units"`
+}
+
+// ID returns the same ID on every host.
+func (RuntimeRestarted) ID() resource.ID { return resource.ID{Kind: "runtime-restarted", Name: "services"} }
+
+// Observe returns Absent if a restart of every service is due.
+func (r RuntimeRestarted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	for _, unit := range r.Units {
+		if o, err := (systemd.Restarted{Name: unit}).Observe(ctx, env); err != nil || o.State != resource.Absent {
+			return o, err
+		}
+	}
+	return resource.Observed{State: resource.Absent}, nil
+}
+
+// Diff reports the restart if it is due.
+func (RuntimeRestarted) Diff(o resource.Observed) []resource.Change { return systemd.Restarted{}.Diff(o) }
+
+// Apply restarts the services.
+func (r RuntimeRestarted) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	for _, unit := range r.Units {
+		if err := env.Systemd.Restart(ctx, unit); err != nil {
+			return err
+		}
+	}
+	return nil
 }

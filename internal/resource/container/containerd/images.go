@@ -80,6 +80,9 @@ func (Images) ID() resource.ID { return resource.ID{Kind: "images", Name: "conta
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	there, err := i.list(ctx, env)
 	stopped := errors.Is(err, errNoContainerd)
+	if !stopped && i.reportedDamage(ctx, env, err) != "" {
+		return resource.Observed{State: resource.Absent}, nil // the store is rebuilt first
+	}
 	if err != nil && !stopped {
 		return resource.Observed{}, err
 	}
@@ -112,7 +115,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 // lastKnown returns the recorded images for use while containerd is not running, provided its data directory still
 // exists. The images are checked again once containerd runs.
 func (i Images) lastKnown(env *resource.Env, r imageChanges) resource.Observed {
-	if _, err := env.Files.Stat(cmp.Or(i.Root, "/var/lib/containerd")); err != nil || len(r.Loaded) == 0 {
+	if _, err := env.Files.Stat(i.root()); err != nil || len(r.Loaded) == 0 {
 		return resource.Observed{State: resource.Absent}
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{},
@@ -132,7 +135,7 @@ func (i Images) wants(name string) bool {
 // storedImage describes an image in containerd.
 type storedImage struct {
 	digest string // manifest digest
-	state  string // "complete", "incomplete", "unavailable" or "not unpacked"; empty if the image is not desired
+	state  string // "complete", "incomplete", "unavailable", "not unpacked" or "damaged"; empty if not desired
 	pinned bool
 }
 
@@ -175,7 +178,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 		return nil, err
 	}
 	there := map[string]storedImage{}
-	chains := map[string]string{} // chain IDs of complete images, by image name
+	chains := map[string][]string{} // chain IDs of the layers of complete images, by image name
 	for _, image := range images {
 		h := storedImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
 		if i.wants(image.Name) {
@@ -185,40 +188,53 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 		}
 		there[image.Name] = h
 	}
-	maps.DeleteFunc(chains, func(_, chain string) bool { return chain == "" })
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), i.Snapshotter, slices.Sorted(maps.Values(chains)))
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(chains))...))))
+	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), i.Snapshotter, all)
 	if err != nil {
 		return nil, err
 	}
-	for name, chain := range chains {
-		if h := there[name]; !unpacked[chain] {
-			h.state = "not unpacked"
-			there[name] = h
+	damaged, err := env.Containerd.Damaged(ctx, i.socket(), i.Snapshotter, all)
+	if err != nil {
+		return nil, err
+	}
+	for name, layers := range chains {
+		h := there[name]
+		for _, chain := range layers {
+			if !unpacked[chain] {
+				h.state = "not unpacked"
+			} else if damaged[chain] {
+				h.state = "damaged"
+			}
 		}
+		there[name] = h
 	}
 	return there, nil
 }
 
-// state reports whether an image's manifest and configuration are present and, if so, returns the chain ID of its
-// layers. The compressed layers need not be present. A blob that is not an image manifest, such as an index, cannot
-// come from a bundle and counts as unavailable.
-func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (state, chain string, err error) {
-	b, err := env.Containerd.Blob(ctx, i.socket(), manifest)
+// state reports whether an image's manifest and configuration are intact and, if so, returns the chain ID of each
+// layer. The compressed layers need not be present. A blob that is not an image manifest, such as an index, cannot come
+// from a bundle and counts as unavailable.
+func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (state string, chains []string,
+	err error) {
+	b, err := i.intactBlob(ctx, env, manifest)
 	if err != nil || b == nil {
-		return "unavailable", "", err
+		return "unavailable", nil, err
 	}
 	var m imagespec.Manifest
 	if err := json.Unmarshal(b, &m); err != nil || m.Config.Digest == "" {
-		return "unavailable", "", nil
+		return "unavailable", nil, nil
 	}
-	if b, err = env.Containerd.Blob(ctx, i.socket(), m.Config.Digest.String()); err != nil || b == nil {
-		return "incomplete", "", err
+	if b, err = i.intactBlob(ctx, env, m.Config.Digest.String()); err != nil || b == nil {
+		return "incomplete", nil, err
 	}
 	var config imagespec.Image
 	if err := json.Unmarshal(b, &config); err != nil {
-		return "incomplete", "", nil
+		return "incomplete", nil, nil
 	}
-	return "complete", chainID(config.RootFS.DiffIDs), nil
+	for n := range config.RootFS.DiffIDs {
+		chains = append(chains, chainID(config.RootFS.DiffIDs[:n+1]))
+	}
+	return "complete", chains, nil
 }
 
 // chainID returns the identifier of a stack of layers (OCI image specification, "Layer ChainID").
@@ -235,6 +251,8 @@ func chainID(layers []digest.Digest) string {
 }
 
 func (i Images) socket() string { return cmp.Or(i.Socket, "/run/containerd/containerd.sock") }
+
+func (i Images) root() string { return cmp.Or(i.Root, "/var/lib/containerd") }
 
 // Values of Change.New for an image that is not usable yet.
 const (
@@ -387,11 +405,14 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			}
 		}
 	}
-	if err := resource.RequireDiskSpace(env, cmp.Or(i.Root, "/var/lib/containerd"), room,
-		"loading images"); err != nil {
+	if err := resource.RequireDiskSpace(env, i.root(), room, "loading images"); err != nil {
 		return err
 	}
-	if err := env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, from.open); err != nil {
+	err = env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, from.open)
+	if err == nil {
+		err = i.rewriteBlobs(ctx, env, manifests, from.open)
+	}
+	if err != nil {
 		return fmt.Errorf("loading images: %w", err)
 	}
 	return nil

@@ -34,6 +34,9 @@ type testContainerd struct {
 	// snapshotter is the snapshotter that callers must request.
 	snapshotter string
 	sent        []string // digests of the layers that were transferred
+	plugins     []string // errors of plugins
+	// snapshotterError is the result of Damaged.
+	snapshotterError error
 }
 
 type testImage struct {
@@ -128,6 +131,12 @@ func (c *testContainerd) Unpacked(_ context.Context, _, snapshotter string, chai
 	}
 	return there, nil
 }
+
+func (c *testContainerd) Damaged(context.Context, string, string, []string) (map[string]bool, error) {
+	return nil, c.snapshotterError
+}
+
+func (c *testContainerd) PluginErrors(context.Context, string) ([]string, error) { return c.plugins, nil }
 
 // Load stores the missing layers. It stores nothing if any of them is invalid.
 func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []resource.ImageManifest,

@@ -51,6 +51,7 @@ type loader struct {
 	content     content.Store
 	snapshots   snapshots.Snapshotter
 	snapshotter string
+	root string // the snapshotter's directory; empty if it has none
 	layer       resource.LayerSource
 	unpacked    string         // a directory on the file system that layers were unpacked to; empty if none were
 	syncing     errgroup.Group // syncs that file system, one sync at a time
@@ -80,6 +81,9 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 		content: contentproxy.NewContentStore(c), layer: layer,
 		snapshots:   snapshotsproxy.NewSnapshotter(snapshotsapi.NewSnapshotsClient(c), snapshotter),
 		snapshotter: snapshotter,
+	}
+	if in.root, err = snapshotterRoot(ctx, c, snapshotter); err != nil {
+		return checkStopped(containerdError(socket, err))
 	}
 	in.syncing.SetLimit(1)
 	leased := metadata.AppendToOutgoingContext(ctx, leaseHeader, lease)
@@ -215,7 +219,7 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 	labels := snapshots.WithLabels(map[string]string{snapshots.LabelSnapshotRef: l.Chain})
 	mounts, err := in.snapshots.Prepare(ctx, key, l.Parent, labels)
 	if errdefs.IsAlreadyExists(err) {
-		return nil
+		return in.repair(ctx, l)
 	}
 	if err != nil {
 		return fmt.Errorf("preparing the snapshot: %w", err)
@@ -233,7 +237,8 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 	if err := in.unpackTo(ctx, mounts, from); err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
-	if err := in.snapshots.Commit(ctx, l.Chain, key, labels); err != nil && !errdefs.IsAlreadyExists(err) {
+	err = in.snapshots.Commit(ctx, l.Chain, key, labels, snapshots.WithLabels(sampleLabels(in.root, mounts)))
+	if err != nil && !errdefs.IsAlreadyExists(err) {
 		return fmt.Errorf("committing the snapshot: %w", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	content "github.com/containerd/containerd/api/services/content/v1"
 	images "github.com/containerd/containerd/api/services/images/v1"
+	introspection "github.com/containerd/containerd/api/services/introspection/v1"
 	namespaces "github.com/containerd/containerd/api/services/namespaces/v1"
 	snapshots "github.com/containerd/containerd/api/services/snapshots/v1"
 	"github.com/containerd/containerd/api/types"
@@ -120,6 +121,25 @@ func (l Local) Unpacked(ctx context.Context, socket, snapshotter string, chains 
 		there[chain] = err == nil
 	}
 	return there, nil
+}
+
+// PluginErrors queries the introspection service, which works without containerd's database.
+func (l Local) PluginErrors(ctx context.Context, socket string) ([]string, error) {
+	c, ctx, err := l.open(ctx, socket)
+	if err != nil {
+		return nil, err
+	}
+	list, err := introspection.NewIntrospectionClient(c).Plugins(ctx, &introspection.PluginsRequest{})
+	if err != nil {
+		return nil, containerdError(socket, err)
+	}
+	var failures []string
+	for _, p := range list.GetPlugins() {
+		if why := p.GetInitErr().GetMessage(); why != "" {
+			failures = append(failures, p.GetType()+"."+p.GetID()+": "+why)
+		}
+	}
+	return failures, nil
 }
 
 // Label sets one label of an image and leaves the other labels unchanged.

@@ -1,0 +1,82 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// WithPodsKilled stops the kubelet, the Pods and the runtime without asking the runtime, and calls do, which must
+// start the runtime. After an error, the runtime is started anyway. The kubelet is always started again.
+func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() error) (err error) {
+	kubelet, err := env.Systemd.Unit(ctx, p.Kubelet)
+	if err != nil {
+		return fmt.Errorf("querying systemd for %s: %w", p.Kubelet, err)
+	}
+	if kubelet.Runs() || kubelet.MayStart() {
+		defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Kubelet)) }()
+		if err := env.Systemd.Stop(ctx, p.Kubelet); err != nil {
+			return err
+		}
+	}
+	env.ReportProgress("stopping Pods")
+	if err := p.stopSlice(ctx, env); err != nil {
+		return resource.TransientError{Err: fmt.Errorf("stopping the Pods in %s: %w", p.Slice, err)}
+	}
+	// This also ends the shims, which outlive a stop of the unit. It fails if the unit has no processes. The runtime
+	// cleans up after dead and idle shims when it starts.
+	_, _ = env.Output(ctx, "systemctl", "kill", "--signal=SIGKILL", p.Runtime)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Runtime))
+		}
+	}()
+	if err := env.Systemd.Stop(ctx, p.Runtime); err != nil {
+		return err
+	}
+	if err := p.disconnect(ctx, env); err != nil {
+		return err
+	}
+	return do()
+}
+
+// stopSlice terminates the Pods' processes, and kills those that outlast the default grace period.
+func (p Pods) stopSlice(ctx context.Context, env *resource.Env) error {
+	if _, err := env.Kernel.Thaw(p.Slice); err != nil {
+		return err
+	}
+	stop := func() error {
+		if slice, err := env.Systemd.Unit(ctx, p.Slice); err != nil || !slice.Runs() {
+			return err
+		}
+		limited, cancel := context.WithTimeout(ctx, resource.StopTime)
+		defer cancel()
+		return env.Systemd.Stop(limited, p.Slice)
+	}
+	if stop() != nil {
+		_, _ = env.Output(ctx, "systemctl", "kill", "--signal=SIGKILL", p.Slice) // the next stop checks the result
+		if err := stop(); err != nil {
+			return err
+		}
+	}
+	return env.Kernel.RemoveCgroup(p.Slice) // fails unless all processes are gone
+}
+
+// disconnect removes the hostPort rules and the network namespaces of stopped Pods. The rules would take precedence
+// over those of new Pods, and the namespaces would keep the Pods' addresses.
+func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
+	for _, a := range cachedHostPorts(env) {
+		// The cache is shared with other container engines, and spells /run as /var/run.
+		if !strings.HasPrefix(path.Base(a.Namespace), path.Base(p.Namespaces)) {
+			continue
+		}
+		if err := a.callPortmap(ctx, env, "DEL"); err != nil {
+			env.ReportProgress(fmt.Sprintf("the hostPort rules of sandbox %s remain: %v", a.Sandbox, err))
+		}
+	}
+	return Pods{Namespaces: p.Namespaces}.unmount(env, resource.Observed{})
+}
