@@ -307,6 +307,9 @@ tests:
   - name: TestRuntime
     needs: [bundles]
     covers: [runtime, test/e2e/runtime_test.go]
+  - name: TestNodeState
+    needs: [bundles]
+    covers: [runtime, network, nodes, internal/inspect/status, test/e2e/nodestate_test.go]
   - name: TestDocker
     needs: [docker]
     covers: [runtime, test/e2e/docker_test.go]

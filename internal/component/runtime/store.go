@@ -64,7 +64,8 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 	case store.OnlyBundle:
 		finding.Remedy = `Run "kubewright apply"` + effect
 	default:
-		finding.Remedy = `Run "kubewright apply --force"` + effect + ", and other images must be pulled or imported again"
+		finding.Remedy = `Run "kubewright apply --force"` + effect +
+", and other images must be pulled or imported again"
 	}
 	return finding, true
 }
@@ -88,7 +89,8 @@ func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
 		dir = "Docker's data directory"
 	}
 	units := append([]string{kubeletUnit}, facts.RuntimeNamed(k.Runtime).Units()...)
-	return fmt.Sprintf("Kubewright cannot rebuild this store. On the host, run \"systemctl disable %s\", reboot, and move "+
-		"the contents of %s elsewhere, which loses all images. The host can then be set up again as usual",
+	return fmt.Sprintf("Kubewright cannot rebuild this store. On the host, run \"systemctl disable %s\", "+
+		"reboot, and move the contents of %s elsewhere, which loses all images. The host can then be set up again "+
+		"as usual",
 		strings.Join(units, " "), dir)
 }

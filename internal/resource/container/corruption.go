@@ -13,14 +13,14 @@ import (
 // MetadataPlugin is the containerd plugin that opens meta.db.
 const MetadataPlugin = "io.containerd.metadata.v1.bolt"
 
-// IsCorruption reports whether a runtime's error proves that its store is corrupt. Timeouts, I/O errors, a full disk and
-// invalid settings do not.
+// IsCorruption reports whether a runtime's error proves that its store is corrupt. Timeouts, I/O errors, a full disk
+// and invalid settings do not.
 func IsCorruption(message string) bool {
 	return regexp.MustCompile(
 		// Open in go.etcd.io/bbolt
 		`(?:bolt|database|\.db)[^:]*: (?:invalid database|checksum error|version mismatch|file size too small)` +
 			// recover in containerd's internal/cri/server
-			`|failed to recover state: failed to (?:reserve (?:sandbox|container) name|get metadata for stored sandbox)` +
+			`|failed to recover state: failed to (?:reserve \w+ name|get metadata for stored sandbox)` +
 			// CRI-O's containers/storage
 			`|(?:layers|images|containers)\.json\W*: .*(?:invalid character|unexpected end|but found)`,
 	).MatchString(message)

@@ -28,8 +28,8 @@ const (
 	// criRetry is the delay before reconnecting to a runtime. It is short because the runtime may be starting and
 	// connecting to a socket is cheap.
 	criRetry = 200 * time.Millisecond
-	// queryTime limits a request whose caller sets no deadline. Otherwise a runtime that hangs would block the plan that
-	// restarts it.
+	// queryTime limits a request whose caller sets no deadline. Otherwise a runtime that hangs would block the plan
+	// that restarts it.
 	queryTime = 30 * time.Second
 	// killTime is how long a runtime may take to kill a container after its grace period, the same as for the kubelet.
 	killTime = 2 * time.Minute

@@ -92,7 +92,8 @@ func flannelSettled(ctx context.Context, env *resource.Env) bool {
 
 // flannelFileComplete reports whether flanneld's file has all values that the CNI plugin requires.
 func flannelFileComplete(text string) bool {
-	for _, line := range []string{`(IPV6_)?NETWORK=\S+/\d+`, `(IPV6_)?SUBNET=\S+/\d+`, `MTU=\d+`, `IPMASQ=(true|false)`} {
+	required := []string{`(IPV6_)?NETWORK=\S+/\d+`, `(IPV6_)?SUBNET=\S+/\d+`, `MTU=\d+`, `IPMASQ=(true|false)`}
+	for _, line := range required {
 		if !regexp.MustCompile(`(?m)^FLANNEL_` + line + `$`).MatchString(text) {
 			return false
 		}

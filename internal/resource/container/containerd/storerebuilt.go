@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// StoreRebuilt sets containerd's corrupt store aside, and loads the bundle's images into an empty one. All Pods restart,
-// because the new store does not know their containers.
+// StoreRebuilt sets containerd's corrupt store aside, and loads the bundle's images into an empty one. All Pods
+// restart, because the new store does not know their containers.
 type StoreRebuilt struct {
 	// Images holds containerd's current root, and the images that Pods need to start again.
 	Images Images         `json:"images"`
