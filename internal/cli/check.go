@@ -25,7 +25,7 @@ func newCheck(deps dependencies) *cobra.Command {
   - addresses, routes and name servers that overlap the Pod or Service CIDRs
   - host files that override kernel parameters or disable modules
   - whether anything blocks the plan
-  - each store in backup.s3: control plane hosts write, read and delete a test object
+  - backup stores, by writing, reading and deleting a test object
 
 It works on fresh machines and on a running cluster, takes no locks and changes no configuration. The disk test
 writes to etcd's disks for 3 seconds (1 second on a running cluster), which can briefly slow a busy etcd. The
