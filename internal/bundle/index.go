@@ -205,7 +205,7 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 		return err
 	}
 	path := filepath.Join(s.dir, indexFile)
-	if now, err := os.ReadFile(path); err == nil && string(now) == string(b) {
+	if now, err := limited.ReadFile(path, limited.Records); err == nil && string(now) == string(b) {
 		return nil
 	}
 	if err := ctx.Err(); err != nil {

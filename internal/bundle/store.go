@@ -279,7 +279,7 @@ func (s *Store) readJSON(d v1.Descriptor, v any) error {
 	if err := s.Check(d.Digest, d.Size); err != nil {
 		return fmt.Errorf("blob %s is %w", d.Digest, err)
 	}
-	b, err := os.ReadFile(s.BlobPath(d.Digest))
+	b, err := limited.ReadFile(s.BlobPath(d.Digest), maxIndex)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Cluster is the desired state of a cluster.
@@ -169,7 +170,7 @@ func readFile(dir, name string) ([]byte, error) {
 	if i.Size() > MaxFile {
 		return nil, fmt.Errorf("%s has %d bytes; expected at most %d", path, i.Size(), MaxFile)
 	}
-	return os.ReadFile(path)
+	return limited.ReadFile(path, MaxFile)
 }
 
 // readCertificates reads a file that must contain a PEM certificate.

@@ -41,8 +41,8 @@ func TestReadAllStopsAtTheLimit(t *testing.T) {
 }
 
 func TestSizeString(t *testing.T) {
-	for size, want := range map[Size]string{0: "0 bytes", 1025: "1025 bytes", 1536 * KiB: "1536 KiB", 16 * MiB: "16 MiB",
-		GiB: "1 GiB"} {
+	for size, want := range map[Size]string{0: "0 bytes", 1025: "1025 bytes", 1536 * KiB: "1536 KiB",
+		16 * MiB: "16 MiB", GiB: "1 GiB"} {
 		if got := size.String(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Directory is a Store in a directory on the local host.
@@ -36,7 +38,10 @@ func (d Directory) List(context.Context) ([]Info, error) {
 		if !is || strings.HasPrefix(name, ".") {
 			continue
 		}
-		content, err := os.ReadFile(d.file(name, InfoSuffix))
+		content, err := limited.ReadFile(d.file(name, InfoSuffix), limited.Settings)
+		if errors.As(err, &limited.TooLargeError{}) { // not a backup's metadata
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

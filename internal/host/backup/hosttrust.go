@@ -3,14 +3,15 @@ package backup
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // signingKey returns the cluster's signing key.
 func (h Host) signingKey() (SigningKey, error) {
-	content, err := os.ReadFile(h.Identity)
+	content, err := limited.ReadFile(h.Identity, limited.Key)
 	if err != nil {
 		return SigningKey{}, err
 	}

@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // marker is a Secret that gets a random value before each backup. Reading the value back after a restore proves that
@@ -24,7 +24,7 @@ const markerTimeout = 5 * time.Second
 func (s Settings) writeMarker(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
-	kubeconfig, err := os.ReadFile(s.Kubeconfig)
+	kubeconfig, err := limited.ReadFile(s.Kubeconfig, limited.Settings)
 	if err != nil {
 		return ""
 	}

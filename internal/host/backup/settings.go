@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Dir is the directory on control plane nodes for the backup settings and, unless the cluster file specifies another
@@ -61,7 +63,7 @@ type Etcd struct {
 // Load reads the host's backup settings from a file.
 func Load(at string) (Settings, error) {
 	var s Settings
-	content, err := os.ReadFile(at)
+	content, err := limited.ReadFile(at, limited.Settings)
 	if errors.Is(err, os.ErrNotExist) {
 		return s,
 			errors.New(
@@ -111,7 +113,7 @@ const RecordPath = Dir + "/record.json"
 // readRecord reads the host's Record. It returns an empty Record if the file does not exist yet.
 func readRecord(at string) (Record, error) {
 	var r Record
-	content, err := os.ReadFile(at)
+	content, err := limited.ReadFile(at, limited.Settings)
 	if errors.Is(err, os.ErrNotExist) {
 		return r, nil
 	}

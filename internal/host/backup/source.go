@@ -7,17 +7,17 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // credentials returns the TLS configuration for connecting to etcd members.
 func (e Etcd) credentials() (*tls.Config, error) {
-	ca, err := os.ReadFile(e.CA)
+	ca, err := limited.ReadFile(e.CA, limited.Settings)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // lockKey is the etcd key of the cluster-wide backup lock. Only one host takes or tests a backup at a time, to limit
@@ -203,7 +204,7 @@ func (h Host) prune(ctx context.Context, s Store) error {
 
 // clusterID returns the cluster's random identifier, or "" if it cannot be read.
 func (h Host) clusterID() string {
-	content, err := os.ReadFile(h.IdentityFile)
+	content, err := limited.ReadFile(h.IdentityFile, limited.Key)
 	if err != nil {
 		return ""
 	}
@@ -308,7 +309,7 @@ func (h Host) recipients(info *Info) ([]age.Recipient, error) {
 
 // clusterKey returns the cluster's own age key.
 func (h Host) clusterKey() (*age.X25519Identity, error) {
-	content, err := os.ReadFile(h.Settings.Identity)
+	content, err := limited.ReadFile(h.Settings.Identity, limited.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -323,7 +324,7 @@ func (h Host) clusterKey() (*age.X25519Identity, error) {
 func (h Host) files() ([]File, error) {
 	var list []File
 	for _, at := range h.Files {
-		content, err := os.ReadFile(at)
+		content, err := limited.ReadFile(at, maxFile)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -107,7 +107,7 @@ func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(
 // EndpointInUse returns the endpoint of this machine's current container runtime.
 func EndpointInUse() string {
 	return facts.RuntimeNamed(InUse(func(path string) []byte {
-		config, _ := os.ReadFile(path) // a missing file names no runtime
+		config, _ := limited.ReadFile(path, limited.Settings) // a missing file names no runtime
 		return config
 	})).Endpoint()
 }
