@@ -133,7 +133,7 @@ ls /proc/sys/fs/binfmt_misc >/dev/null`) // the first access automounts binfmt_m
 // ownOperator returns an operator on this computer, with a cluster file whose only host is this computer.
 func ownOperator(t *testing.T) operator {
 	t.Helper()
-	o := operator{home: t.TempDir(), dir: t.TempDir(), program: kubewright}
+	o := operator{fixture{ran: &commandLog{}}, t.TempDir(), t.TempDir(), kubewright}
 	shell(t, `set -e
 systemctl start ssh
 mkdir -p -m 700 /root/.ssh `+o.home+`/.ssh
