@@ -87,11 +87,9 @@ func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured
 	map[string]string, error,
 ) {
 	var d appsv1.Deployment // other workloads have their templates in the same field
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &d); err != nil {
-		return nil, err
-	}
+	valid := runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &d) == nil
 	wanted := hostPorts(d.Spec.Template.Spec)
-	if len(wanted) == 0 {
+	if !valid || len(wanted) == 0 { // the API server reports an invalid object
 		return nil, nil
 	}
 	own, holders := labels.SelectorFromSet(d.Spec.Template.Labels), map[string]string{}

@@ -314,7 +314,9 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 
 // hasDryRun reports whether any of the requests is a dry run.
 func hasDryRun(requests []string) bool {
-	return slices.ContainsFunc(requests, func(r string) bool { return strings.Contains(r, "dryRun") })
+	return slices.ContainsFunc(requests, func(r string) bool {
+		return strings.HasPrefix(r, "PATCH ") && strings.Contains(r, "dryRun=All")
+	})
 }
 
 func TestSecretIsTriedIfItMayChange(t *testing.T) {

@@ -104,7 +104,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 			details.Budgets[kube.NameOf(blocking[0])] = blocking[0].describe()
 		}
 		rejectedBy := ""
-		// Apply reports other errors.
+		// Other errors are left to the eviction, which repeats the check.
 		if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
 			rejectedBy = e.refusal.By()
 		}
@@ -173,13 +173,16 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 
 // Apply cordons the node, evicts the Pods, and waits until they are gone. It starts only once the system Pods could be
 // replaced.
-func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	c, node, err := readNode(ctx, env, d.API, d.Node)
 	if err != nil || node == nil {
 		return err
 	}
-	if err := d.waitUntilReplaceable(ctx, env); err != nil {
-		return err
+	rejected := func(pod PodToEvict) bool { return pod.RejectedBy != "" }
+	if slices.ContainsFunc(resource.DetailsOf[DrainDetails](before).Pods, rejected) {
+		if err := d.waitUntilReplaceable(ctx, env); err != nil {
+			return err
+		}
 	}
 	if err := changeNode(ctx, c, node, cordonToLeave); err != nil {
 		return err

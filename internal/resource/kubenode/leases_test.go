@@ -153,7 +153,7 @@ func TestFlannelFileIsRewritten(t *testing.T) {
 	m.SetClock(time.Minute)
 	missing := changesOf(t, f, env)
 	resourcetest.WriteFile(t, env, "/run/flannel/subnet.env",
-"FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.5.1/24\n")
+		"FLANNEL_NETWORK=10.244.0.0/16\nFLANNEL_SUBNET=10.244.5.1/24\n")
 	if truncated := changesOf(t, f, env); !strings.Contains(missing, "missing or damaged") || truncated != missing {
 		t.Errorf("missing file: %q; truncated file: %q", missing, truncated)
 	}
