@@ -36,7 +36,8 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.name, o, err)
 		}
 		err = resource.Ensure(t.Context(), env, k)
-		if _, retried := errors.AsType[resource.TransientError](err); c.applies && err != nil || !c.applies && !retried {
+		_, retried := errors.AsType[resource.TransientError](err)
+		if c.applies && err != nil || !c.applies && !retried {
 			t.Errorf("%s: Ensure = %v", c.name, err)
 		}
 		a.SetFailure(nil)

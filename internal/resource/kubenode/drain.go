@@ -138,7 +138,8 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		}
 		if pod.RejectedBy != "" {
 			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
-				Old: "its replacement would be rejected by " + pod.RejectedBy, New: "no Pod is evicted until that ends"})
+				Old: "its replacement would be rejected by " + pod.RejectedBy,
+				New: "no Pod is evicted until that ends"})
 		}
 		if pod.SeveralBudgets {
 			several = append(several, pod.Name)

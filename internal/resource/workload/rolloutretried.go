@@ -44,7 +44,8 @@ func (r RolloutRetried) backingOff(ctx context.Context, env *resource.Env) (*kub
 		return nil, nil
 	}
 	u, err := c.Get(ctx, r.Of.ref())
-	if err != nil || !lacksPods(u) || !strings.Contains(c.Explain(ctx, "", env.Kernel.Now(), r.Of.ref()), failedCreate) {
+	if err != nil || !lacksPods(u) ||
+		!strings.Contains(c.Explain(ctx, "", env.Kernel.Now(), r.Of.ref()), failedCreate) {
 		return nil, nil
 	}
 	if refusal, err := c.ReplacementRefusal(ctx, u); refusal != nil || err != nil {
