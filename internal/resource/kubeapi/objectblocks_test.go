@@ -12,8 +12,9 @@ import (
 
 func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 	daemons := func(image string, existing, ready int) string {
-		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b}, spec: {template: "+
-			"{spec: {containers: [{name: x, image: %s}]}}}, status: {currentNumberScheduled: %d, numberReady: %d}}",
+		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b}, "+
+			"spec: {template: {spec: {containers: [{name: x, image: %s}]}}}, "+
+			"status: {currentNumberScheduled: %d, numberReady: %d}}",
 			image, existing, ready)
 	}
 	for _, c := range []struct {
@@ -49,7 +50,8 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 
 func TestBlockedObjects(t *testing.T) {
 	service := func(name, addresses string) string {
-		return "{apiVersion: v1, kind: Service, metadata: {namespace: a, name: " + name + "}, spec: {" + addresses + "}}"
+		return "{apiVersion: v1, kind: Service, metadata: {namespace: a, name: " + name +
+			"}, spec: {" + addresses + "}}"
 	}
 	const (
 		metrics = "{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: a, name: m}, spec: {template: " +
@@ -60,8 +62,8 @@ func TestBlockedObjects(t *testing.T) {
 		namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: a}}"
 		stuck     = "{apiVersion: v1, kind: Namespace, metadata: {name: a, " +
 			"deletionTimestamp: '2026-01-01T00:00:00Z'}, " +
-			"status: {conditions: [{type: NamespaceDeletionDiscoveryFailure, status: 'True', reason: DiscoveryFailed, " +
-			"message: 'x.io/v1: stale'}]}}"
+			"status: {conditions: [{type: NamespaceDeletionDiscoveryFailure, status: 'True', " +
+			"reason: DiscoveryFailed, message: 'x.io/v1: stale'}]}}"
 		deadAPI = "{apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.x.io}, status: " +
 			"{conditions: [{type: Available, status: 'False'}]}}"
 	)
