@@ -107,14 +107,15 @@ func (c *checker) addSharedAddressFinding(s kubehealth.SharedAddress) {
 			host = ""
 		}
 	}
-	first := "Check the address management of your network plugin"
+	recreate := ". Then recreate the Pods, so that they get new addresses: " + words.Join(commands, maxListed)
+	remedy := "Check the address management of your network plugin" + recreate
 	switch plugin := c.cluster.Network.Plugin; {
 	case host == "":
-		first = "Check that the Pod CIDRs of these nodes do not overlap"
-	case plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed:
-		first = "Run \"kubewright apply\" to restore the node's address leases"
+		remedy = "Check that the Pod CIDRs of these nodes do not overlap" + recreate
+	case c.cluster.Host(host) != nil && (plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed):
+		remedy = "Run \"kubewright apply\" to restore the address leases and restart the newer Pod with a new address"
 	}
 	c.failWithKind(plan.KindPodAddress, host,
 		fmt.Sprintf("%d Pods have the same IP address, %s: %s", len(s.Pods), s.Address, words.Join(names, maxListed)),
-		first+". Then recreate the Pods, so that they get new addresses: "+words.Join(commands, maxListed))
+		remedy)
 }
