@@ -177,8 +177,10 @@ EOF
 
 func (o operator) webhookRejectsLeases(t *testing.T) {
 	o.createDeadHook(t, "coordination.k8s.io", "leases", "CREATE, UPDATE")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease,
-		"kube-system/kube-controller-manager is stale", deadHookName))
+	f := o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease,
+		"kube-system/kube-controller-manager is stale", deadHookName)
+	o.doctorNames(t, "a webhook blocks requests", deadHookName)
+	o.runAdvisedCommand(t, f)
 	o.kube(t, "create deployment probe --image=none --replicas=0")
 	o.eventually(t, "a ReplicaSet", kubectl+"get replicasets -o name", "probe")
 	o.kube(t, "delete deployment probe")

@@ -93,6 +93,18 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) doctor.Diagn
 	return d
 }
 
+// doctorNames expects doctor to list a cause, and not only an observation, whose evidence contains a text.
+func (o operator) doctorNames(t *testing.T, cause, evidence string) {
+	t.Helper()
+	d := o.diagnosed(t, nil)
+	if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
+		return c.Name == cause && strings.Contains(fmt.Sprint(c.Evidence), evidence)
+	}) {
+		t.Errorf("doctor lacks the cause %q with %q; it has %+v, and cannot explain %+v", cause, evidence, d.Causes,
+			d.Unexplained)
+	}
+}
+
 // checkPortConflict occupies a port that the cluster needs, and expects doctor to report it.
 func (o operator) checkPortConflict(t *testing.T) {
 	t.Helper()

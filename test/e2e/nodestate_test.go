@@ -101,6 +101,7 @@ func (o operator) leakLeases(t *testing.T) {
 		`echo garbage >last_reserved_ip.0 && touch -d '10 minutes ago' *`)
 	o.createOnWorker(t, "waiting")
 	o.awaitHealth(t, false, "no IP address is free in "+network+".0/24", "to free the leases")
+	o.doctorNames(t, "leases of Pod addresses are leaked or lost", "no IP address is free")
 	o.planAnnounces(t, "their Pod sandboxes do not exist")
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "cd "+leaseDir+" && test -s "+own+" && ! test -e "+network+".254 && ! grep -rl gone .")
@@ -168,6 +169,7 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 	orphans := strings.Fields(o.on(t, "m2", "pgrep -x testserver"))
 	o.zeroHeader(t, "m2", containerdRoot+database)
 	o.awaitHealth(t, false, "the store of containerd is corrupt", "invalid database", "kubewright apply --force")
+	o.doctorNames(t, "the store of the container runtime is corrupt", "invalid database")
 	if r := o.run(t, "apply", "--yes"); r.code == 0 || !mentionsAll(r, "--force", "invalid database", aside) {
 		t.Fatalf("apply without --force exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}

@@ -56,8 +56,8 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 	if store.Damage == "" {
 		return plan.Finding{}, false
 	}
-	finding := plan.Finding{Severity: plan.SeverityError, Host: h.Name, Message: corruptStore(f),
-		Remedy: manualRebuild(c, h, f)}
+	finding := plan.Finding{Severity: plan.SeverityError, Kind: plan.KindCorruptStore, Host: h.Name,
+		Message: corruptStore(f), Remedy: manualRebuild(c, h, f)}
 	const effect = " to set the store aside and reload the bundle's images. All Pods on the host restart"
 	switch {
 	case finding.Remedy != "":
@@ -65,7 +65,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 		finding.Remedy = `Run "kubewright apply"` + effect
 	default:
 		finding.Remedy = `Run "kubewright apply --force"` + effect +
-", and other images must be pulled or imported again"
+			", and other images must be pulled or imported again"
 	}
 	return finding, true
 }

@@ -47,6 +47,14 @@ const (
 	KindForwarding Kind = "forwarding" // IP forwarding is off on a node
 )
 
+// The kinds of findings about the state that a node keeps on disk.
+const (
+	KindCorruptStore Kind = "corrupt-store" // the container runtime cannot use its store
+	KindCorruptImage Kind = "corrupt-image" // the unpacked files of an image are damaged
+	KindKubeletState Kind = "kubelet-state" // the kubelet's state files are damaged
+	KindAddressLease Kind = "address-lease" // leases of Pod addresses are leaked or lost
+)
+
 // Severity ranks a finding.
 type Severity string
 

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -66,10 +65,10 @@ func (d *Diagnosis) apply(r rule) {
 	for i, e := range evidence {
 		switch {
 		case linked[i]:
-			cause.addEvidence(e)
+			cause.addEvidence(e, r.remedy == "")
 			reported[e] = true
 		case e.Severity == "": // a warning of the status stays a warning
-			observation.addEvidence(e)
+			observation.addEvidence(e, r.remedy == "")
 		}
 	}
 	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return reported[f] })
@@ -115,9 +114,14 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 	return linked, explained, reported
 }
 
-// addEvidence adds e to the cause. A cause without a remedy takes that of e.
-func (c *Cause) addEvidence(e plan.Finding) {
-	c.Remedy = cmp.Or(c.Remedy, e.Remedy)
+// maxRemedies limits the different remedies that a cause takes from its evidence.
+const maxRemedies = 3
+
+// addEvidence adds e to the cause, and its remedy too if withRemedy is true.
+func (c *Cause) addEvidence(e plan.Finding, withRemedy bool) {
+	if withRemedy && !strings.Contains(c.Remedy, e.Remedy) && strings.Count(c.Remedy, ".\n") < maxRemedies-1 {
+		c.Remedy = strings.TrimPrefix(c.Remedy+".\n"+e.Remedy, ".\n")
+	}
 	if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
 		c.Hosts = append(c.Hosts, e.Host)
 	}

@@ -25,15 +25,16 @@ type rule struct {
 
 // rules returns all diagnosis rules, root causes first. A finding belongs to the first rule that accounts for it.
 func (v *surveyResult) rules(w witnesses, s status.Status) []rule {
-	return slices.Concat(v.hostRules(), v.controlPlaneRules(w), nodeRules(), networkRules(w, s), []rule{{
-		name: "something was changed by hand, or is not as it was", title: "configuration drift",
-		evidence: drifted(func(d Drift) bool {
-			return !slices.Contains([]plan.Kind{plan.KindSwap, plan.KindNoImage, plan.KindManifest}, d.Kind) &&
-				!dropsForwarded(d) && !bypassesServices(d)
-		}),
-		explains: changedInput,
-		remedy:   "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
-	}})
+	return slices.Concat(v.hostRules(), v.controlPlaneRules(w), nodeStateRules(), apiRules(), nodeRules(),
+		networkRules(w, s), []rule{{
+			name: "something was changed by hand, or is not as it was", title: "configuration drift",
+			evidence: drifted(func(d Drift) bool {
+				return !slices.Contains([]plan.Kind{plan.KindSwap, plan.KindNoImage, plan.KindManifest}, d.Kind) &&
+					!dropsForwarded(d) && !bypassesServices(d)
+			}),
+			explains: changedInput,
+			remedy:   "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
+		}})
 }
 
 // Patterns for the findings of status.
@@ -44,7 +45,7 @@ const (
 	// runtimeDown matches the failures of a container runtime, and of what needs it.
 	runtimeDown = `^(containerd|crio|docker|cri-docker|kubelet)\.service |runtime\.v1\.RuntimeService|` +
 		`container runtime (is down|did not respond)|^(containerd|cri-o|docker) did not respond|` +
-		`(containerd|crio|cri-dockerd)\.sock|` + nodeSilent
+		`(containerd|crio|cri-dockerd)\.sock|^(DaemonSet|Deployment) |` + nodeSilent
 )
 
 // isEtcdHost reports whether the evidence is about a host with a member of the main etcd cluster.
@@ -160,7 +161,7 @@ func (v *surveyResult) controlPlaneRules(w witnesses) []rule {
 				"lose its leader, and the API hangs for seconds",
 		}, {
 			name: "certificates ran out", title: "certificates are expired or invalid",
-			evidence: anyOf(ofKind(plan.KindCertificate), quoting(expired)),
+			evidence: anyOf(ofKind(plan.KindCertificate), onHosts(quoting(expired))),
 			explains: hostSays(expired + `|tls: expired certificate`),
 			remedy: "Run \"kubewright apply\" to renew the certificates that Kubewright issued. Kubelets renew " +
 				"their own; if one does not, \"journalctl -u kubelet\" shows why",

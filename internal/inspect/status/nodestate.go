@@ -28,11 +28,13 @@ func (v *statusData) addNodeStateFindings(f *findingList) {
 			}
 		}
 		if images := k.Store.CorruptImages; len(images) > 0 {
-			causes.fail(h.Name, "containers cannot start from corrupt images: "+words.Join(images, kubeapi.MaxNames),
+			causes.failWithKind(plan.KindCorruptImage, h.Name,
+				"containers cannot start from corrupt images: "+words.Join(images, kubeapi.MaxNames),
 				`Run "kubewright apply" to load them again`)
 		}
 		if files := k.Checkpoints.Damaged; files != "" {
-			causes.fail(h.Name, "the kubelet cannot start with damaged state files: "+files,
+			causes.failWithKind(plan.KindKubeletState, h.Name,
+				"the kubelet cannot start with damaged state files: "+files,
 				`Run "kubewright apply" to set them aside`)
 		}
 		var leases kubenode.LeaseFaults
@@ -48,13 +50,14 @@ func (f *findingList) addLeaseFindings(host string, leases kubenode.LeaseFaults)
 	const free = `Run "kubewright apply" to free the leases`
 	leaked := "Pod sandboxes that do not exist hold " + words.Count(len(leases.Leaked), "address lease")
 	if leases.Exhausted.IsValid() {
-		f.failWithKind(plan.KindPodSandbox, host,
+		f.failWithKind(plan.KindAddressLease, host,
 			fmt.Sprintf("no Pod can start, because no IP address is free in %s: %s", leases.Exhausted, leaked), free)
 	} else if len(leases.Leaked) > 0 {
-		f.warn(host, leaked, free)
+		f.warnWithKind(plan.KindAddressLease, host, leaked, free)
 	}
 	if len(leases.Lost) > 0 {
-		f.warn(host, "running Pods have lost their address leases, so other Pods can get the same IP addresses: "+
-			leases.LostPods(), `Run "kubewright apply" to restore the leases`)
+		f.warnWithKind(plan.KindAddressLease, host,
+			"running Pods have lost their address leases, so other Pods can get the same IP addresses: "+
+				leases.LostPods(), `Run "kubewright apply" to restore the leases`)
 	}
 }
