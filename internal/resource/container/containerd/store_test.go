@@ -127,7 +127,8 @@ func TestRebuildResumes(t *testing.T) {
 		return nil
 	}
 	f.Apply(t, f.rebuilt)
-	want := []string{"stop kubelet.service", "remove control group kubepods.slice", "stop containerd.service",
+	want := []string{"stop kubelet.service", "remove control group kubepods.slice",
+		"run systemctl kill --signal=SIGKILL containerd.service", "stop containerd.service",
 		"unmount /run/netns/cni-1", "start containerd.service", "start kubelet.service"}
 	left, _ := f.Files.List(testRoot)
 	if _, err := f.Files.Stat(testRoot + "/kubewright-corrupt-1" + metaDB); err != nil || len(left) != 1 ||
