@@ -53,6 +53,10 @@ func memberCandidates(entries []Host) (hosts []Host, known bool) {
 		if err != nil || len(hosts)+len(names) > maxRange {
 			return nil, false
 		}
+		addresses, err := expandAddress(entry.Address)
+		if err == nil && entry.Address != "" && len(addresses) != len(names) {
+			return nil, false
+		}
 		for _, name := range names {
 			hosts = append(hosts, Host{Name: name, Roles: roles})
 		}

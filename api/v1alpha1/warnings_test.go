@@ -97,6 +97,13 @@ func TestHints(t *testing.T) {
 	}
 }
 
+func TestMembersAreNotCountedIfRangesDisagree(t *testing.T) {
+	_, err := Parse("f", []byte(small+`- {name: "e[1-2]", address: "10.0.0.[1-3]", roles: [etcd]}`))
+	if err == nil || strings.Contains(err.Error(), "\n") {
+		t.Errorf("got %v, want only the error about the ranges", err)
+	}
+}
+
 func TestRedundantSettingsAreRemoved(t *testing.T) {
 	c, warnings, err := ParseWithWarnings("f", []byte(small+`
 kubelet: {maxPods: 50, config: {rotateCertificates: true, serverTLSBootstrap: true, maxPods: 50, podPidsLimit: 9}}
@@ -129,6 +136,7 @@ registries:
 files: [{source: folder, path: /a}]
 audit: {policy: policy.yaml}
 certificates: {authorities: {etcd: {certificate: etcd.crt, key: etcd.key}}}
+backup: {s3: [{bucket: backups, credentials: {username: u, passwordEnv: SET}, sessionToken: {file: hunter4}}]}
 `))
 	var got []string
 	for _, w := range warnings {
@@ -136,7 +144,8 @@ certificates: {authorities: {etcd: {certificate: etcd.crt, key: etcd.key}}}
 	}
 	want := []string{"8 hosts[0].ssh.key", "13 registries[0].ca", "13 registries[0].credentials.passwordFile",
 		"14 registries[1].credentials.passwordEnv", "16 files[0].source", "17 audit.policy",
-		"18 certificates.authorities.etcd.certificate", "18 certificates.authorities.etcd.key"}
+		"18 certificates.authorities.etcd.certificate", "18 certificates.authorities.etcd.key",
+		"19 backup.s3[0].sessionToken.file"}
 	if err != nil || !slices.Equal(got, want) || strings.Contains(fmt.Sprint(warnings), "hunter") {
 		t.Errorf("got %v and warnings %v, want %q", err, warnings, want)
 	}

@@ -20,7 +20,8 @@ type reference struct{ field, name string }
 
 // referenceField matches the paths of the fields that name a file or an environment variable.
 var referenceField = lazyRegexp(`(\.(ca|certificate|passwordFile|passwordEnv|corefile|calico\.manifest)|` +
-	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|^files\[\d+\]\.source|^audit\.policy)$`)
+	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|sessionToken\.(file|env)|` +
+	`^files\[\d+\]\.source|^audit\.policy)$`)
 
 func (d *document) noteReference(field, value string) {
 	if value != "" && referenceField().MatchString(field) {
@@ -41,12 +42,13 @@ func (v *validation) warnAboutReferences(w Workstation) {
 		}
 		checked[r.name] = true
 		switch {
-		case strings.HasSuffix(r.field, ".passwordEnv"): // the value may be a misplaced password, so it is not quoted
+		// The values of the first two cases may be misplaced secrets, so they are not quoted.
+		case strings.HasSuffix(r.field, ".passwordEnv") || strings.HasSuffix(r.field, ".sessionToken.env"):
 			if _, set := w.LookupEnv(r.name); !set {
 				v.warn(r.field, "", "the environment variable is not set")
 			}
-		case strings.HasSuffix(r.field, ".passwordFile"):
-			v.warnAboutFile(w, r, "the password file")
+		case strings.HasSuffix(r.field, ".passwordFile") || strings.HasSuffix(r.field, ".sessionToken.file"):
+			v.warnAboutFile(w, r, "the file")
 		default:
 			v.warnAboutFile(w, r, fmt.Sprintf("the file %q", r.name))
 		}
