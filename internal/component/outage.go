@@ -5,6 +5,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -12,8 +13,14 @@ import (
 // APIServerReady returns the probe of the API server on a control plane host.
 func APIServerReady(c *cluster.Cluster, h v1alpha1.Host) resource.Probe {
 	return systemd.HTTPAnswers{Name: "kube-apiserver", URL: "https://" + c.APIServer(h) + c.Health("/readyz"),
-		CA: credential.PKIDir + "/ca.crt"}
+		CA: credential.PKIDir + "/ca.crt", Recovery: systemd.Recovery{Advice: UnhealthyPodAdvice,
+			// API Priority and Fairness exempts this path, so it is served even while other requests wait for etcd.
+			Restart: container.RestartHung("kube-apiserver", "https://"+c.APIServer(h)+"/livez?exclude=etcd")}}
 }
+
+// UnhealthyPodAdvice is the advice for an etcd member or a control plane component that runs but is not healthy.
+const UnhealthyPodAdvice = "Check the services that it depends on (etcd, other members, the network); " +
+	resource.SeePlan
 
 // APIServerOutage describes a stop of the API server on a host. If the cluster has other API servers, the stop is
 // allowed only while one of them is ready.

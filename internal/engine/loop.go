@@ -137,6 +137,7 @@ func (l Loop) admit(at *progress) error {
 			at.agreed[q.Loss] = true
 		}
 	}
+	at.announced.Withhold(p)
 	if surprises := at.announced.Exceeded(p); len(surprises) > 0 {
 		p.Problems = append(p.Problems, surprises...)
 		return &IncompleteError{Plan: p, Result: at.result}

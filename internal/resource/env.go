@@ -109,6 +109,7 @@ type UnitState struct {
 	File   string // "enabled", "disabled", "static", "masked", empty
 	Result string // result of the last run: "success", "exit-code"
 	Reload bool   // the unit file changed after systemd read it
+	Frozen bool   // "systemctl freeze" has suspended the unit
 	// Since is the time at which the unit became active, by the host's clock, or zero if it never did.
 	Since time.Time
 }
@@ -139,6 +140,11 @@ type ServiceState struct {
 	Restarts int
 	// Code is the exit code of the main process, or 0 while the process runs.
 	Code int
+	// Main is the main process, or 0 if there is none. Cgroup is the service's cgroup: "/system.slice/kubelet.service".
+	Main   Process
+	Cgroup string
+	// LeavesChildren is true if stopping the service ends only its main process (KillMode=process).
+	LeavesChildren bool
 }
 
 // SystemdInfo describes the running systemd.
@@ -166,6 +172,8 @@ type Systemd interface {
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
+	// ForceRestart restarts a service that hangs, without waiting for its stop timeout.
+	ForceRestart(ctx context.Context, name string) error
 	// Reload makes a running unit reload its configuration.
 	Reload(ctx context.Context, name string) error
 	Enable(ctx context.Context, name string) error

@@ -1,6 +1,9 @@
 package resource
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Remediable is a probe that knows what to do when waiting does not help. Every kind of probe implements it.
 type Remediable interface {
@@ -54,4 +57,12 @@ func (e Escalation) Remedy() string {
 		remedy += "; " + e.Advice
 	}
 	return remedy
+}
+
+// SeePlan ends the advice for a failure whose cause is unknown. The cause may be a file that apply would restore.
+const SeePlan = `"kubewright plan" shows whether anything differs from the cluster file`
+
+// AdviceAfterPlan returns the advice without SeePlan, for a user who has just seen the plan.
+func (e Escalation) AdviceAfterPlan() string {
+	return strings.TrimSuffix(strings.TrimSuffix(e.Advice, "; "+SeePlan), ", and "+SeePlan)
 }

@@ -99,6 +99,13 @@ type Destructive interface {
 	Destructive()
 }
 
+// PlannedOnly is a resource that restarts a service because of a state that can arise at any moment. The engine applies
+// it only if the plan shows its change, because the limits on disruptions follow from the plan.
+type PlannedOnly interface {
+	// PlannedOnly is a marker method.
+	PlannedOnly()
+}
+
 // Remembered reports whether a host records a resource, either to undo it or to apply it again when one of its inputs
 // is removed.
 func Remembered(r Resource) bool {

@@ -8,6 +8,8 @@ const (
 	// Hold is how long a restarted service must stay healthy before a rollout moves to the next host. Kubelets and
 	// systemd restart a crashed service after 10 seconds, so a shorter hold could mistake a crash loop for health.
 	Hold = 12 * time.Second
+	// Patience is how long apply waits for a service that does not respond before it restarts the service.
+	Patience = 30 * time.Second
 	// MinCertificateValidity is the lowest value of certificates.validity.
 	MinCertificateValidity = time.Hour
 )

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -58,7 +59,8 @@ const controllers = "*,bootstrapsigner,tokencleaner"
 func healthProbe(program string, extra map[string]string, port int) resource.Probe {
 	host := cmp.Or(probeEndpoint(extra).Host, loopback)
 	url := "https://" + net.JoinHostPort(host, strconv.Itoa(port)) + "/healthz"
-	return systemd.HTTPAnswers{Name: program, URL: url, SelfSigned: true}
+	return systemd.HTTPAnswers{Name: program, URL: url, SelfSigned: true,
+		Recovery: systemd.Recovery{Restart: container.RestartHung(program, url), Advice: component.UnhealthyPodAdvice}}
 }
 
 // controllerManagerFlags returns kubeadm's flags (getControllerManagerCommand) plus the node CIDR and certificate

@@ -201,13 +201,17 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 		if err != nil {
 			return plan.Step{}, err
 		}
-		s.Resources, s.Ensures = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path}),
-			append(s.Ensures, runs)
+		inputs := component.OptionsOf(c, pod.Name).Inputs(c, h, pod, runs)
+		copies := container.ManifestCopies{Manifest: manifest.Path}
 		if pod.Name == apiServer {
+			for _, file := range settings {
+				inputs.RestartOn = append(inputs.RestartOn, file.ID())
+			}
 			outage := component.APIServerOutage(c, h.Name)
-			outage.Causes = []resource.ID{manifest.ID(), container.ManifestCopies{Manifest: manifest.Path}.ID()}
+			outage.Causes = []resource.ID{manifest.ID(), copies.ID(), inputs.ID()}
 			s.Outages = []plan.Outage{outage}
 		}
+		s.Resources, s.Ensures = append(s.Resources, inputs, manifest, copies), append(s.Ensures, runs)
 	}
 	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
 	if in.Restore != nil {

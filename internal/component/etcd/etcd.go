@@ -164,7 +164,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	manifest, runs, err := manifest(in.Context, h, pod(in.Cluster, in.Etcd, h, own, image.Name), image)
+	spec := pod(in.Cluster, in.Etcd, h, own, image.Name)
+	manifest, runs, err := manifest(in.Context, h, spec, image)
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -215,6 +216,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
+	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Cluster, h, spec, runs))
 	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path})
 	return s, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -140,5 +141,7 @@ func initialCluster(e cluster.EtcdCluster) string {
 
 // readyProbe returns a probe for a member's /readyz, which succeeds only with quorum.
 func readyProbe(e cluster.EtcdCluster, h v1alpha1.Host) resource.Probe {
-	return systemd.HTTPAnswers{Name: e.Name, URL: e.MetricsURL(h) + "/readyz"}
+	return systemd.HTTPAnswers{Name: e.Name, URL: e.MetricsURL(h) + "/readyz", Recovery: systemd.Recovery{
+		// A member responds to an unknown path at once, even without a quorum.
+		Restart: container.RestartHung(e.Name, e.MetricsURL(h)+"/"), Advice: component.UnhealthyPodAdvice}}
 }

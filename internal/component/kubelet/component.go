@@ -38,5 +38,6 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 		return nil
 	}
 	return []resource.Probe{systemd.UnitActive{Name: unit},
-		systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}}
+		systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz",
+			Recovery: systemd.Recovery{Restart: systemd.Restart(unit)}}}
 }

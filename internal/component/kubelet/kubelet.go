@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -207,6 +208,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 	list = append(list,
 		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)},
+		systemd.Inputs{Unit: unit, Files: []string{program.Path}},
 		files.NewFile(facts.KubeletVersionFile, in.Bundle.Kubernetes+"\n"))
 	if joined != nil {
 		list = append(list, joined)
@@ -214,6 +216,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // a kubelet that is joining now registers its Node anyway
 		list = append(list, kubenode.Registered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
 		list = append(list, podRules(in)...)
+		list = append(list, resolverCopies(in, h, f)...)
 	}
 	if in.Cluster.IsNode(h) {
 		list = append(list, hostsCopies(in, h))
@@ -238,6 +241,19 @@ func hostsCopies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 		known[in.Cluster.Endpoint.Name] = cluster.NodeAddress(h)
 	}
 	return container.HostsCopies{Addresses: known}
+}
+
+// resolverCopies returns the resource that restarts CoreDNS when the name servers that it inherits from h change.
+func resolverCopies(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	if in.Cluster.Addons.CoreDNS.Disabled {
+		return nil
+	}
+	path, set := merge(hostSettings(f), in.Cluster.Kubelet.Config)["resolvConf"].(string)
+	if !set {
+		path = "/etc/resolv.conf"
+	}
+	return []resource.Resource{container.ResolverCopies{Path: path, StopPod: []string{bundle.ProgramPath("crictl"),
+		"--runtime-endpoint", in.Runtime(h).Endpoint(), "--timeout", "1m", "stopp"}}}
 }
 
 // kubeletAPI returns the API servers that the kubelet on h can use.

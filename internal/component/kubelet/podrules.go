@@ -1,6 +1,8 @@
 package kubelet
 
 import (
+	"net"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -16,7 +18,8 @@ func podRules(in component.Context) []resource.Resource {
 	}
 	if !in.Cluster.KubeProxy.Disabled {
 		list = append(list,
-			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES"})
+			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES",
+				Metrics: "http://" + net.JoinHostPort(component.KubeProxyLoopback(in.Cluster), "10249") + "/metrics"})
 	}
 	if in.Cluster.Network.Plugin == v1alpha1.Flannel {
 		list = append(list,

@@ -109,7 +109,7 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	}
 	if c.HoldsVIP(h) {
 		probes = append(probes, systemd.UnitActive{Name: AddressUnit}, systemd.HTTPAnswers{Name: "balancer",
-			URL: "http://" + healthAddress + "/readyz"},
+			URL: "http://" + healthAddress + "/readyz", Recovery: systemd.Recovery{Advice: backendAdvice}},
 			kernel.NftablesTables{Unit: RulesUnit, Tables: tables(c)})
 	}
 	return probes
@@ -125,5 +125,10 @@ func EndpointProbe(c *cluster.Cluster) systemd.HTTPAnswers {
 // which every API server certificate has contained since the cluster was created.
 func apiProbe(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
 	return systemd.HTTPAnswers{Name: who, URL: "https://" + address + c.Health("/readyz"), CA: caPath,
-		ServerName: c.Endpoint.Name}
+		ServerName: c.Endpoint.Name, Recovery: systemd.Recovery{Advice: backendAdvice}}
 }
+
+// backendAdvice is the advice for a running load balancer through which no API server responds. HAProxy has a watchdog
+// that ends it if it hangs, and the check of its unit detects a suspended process, so a restart would not help.
+const backendAdvice = "Check that an API server is ready and that no firewall blocks its port; \"journalctl -u " +
+	"kubewright-endpoint\" on the host shows which API servers the load balancer reaches, and " + resource.SeePlan

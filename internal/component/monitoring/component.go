@@ -33,5 +33,6 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 		return nil
 	}
 	return []resource.Probe{systemd.UnitActive{Name: Unit},
-		systemd.HTTPAnswers{Name: Step, URL: "http://" + address(h) + "/healthz"}}
+		systemd.HTTPAnswers{Name: Step, URL: "http://" + address(h) + "/healthz",
+			Recovery: systemd.Recovery{Restart: systemd.Restart(Unit)}}}
 }

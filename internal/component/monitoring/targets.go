@@ -1,7 +1,6 @@
 package monitoring
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 )
 
 // source is a component that serves metrics on loopback.
@@ -36,22 +36,12 @@ func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 			source{"kube-scheduler", loopback, 10259, true})
 	}
 	if c.IsNode(h) && !c.KubeProxy.Disabled {
-		list = append(list, source{"kube-proxy", kubeProxyLoopback(c), 10249, false})
+		list = append(list, source{"kube-proxy", component.KubeProxyLoopback(c), 10249, false})
 	}
 	if c.IsNode(h) && c.Addons.NodeLocalDNS.Enabled {
 		list = append(list, source{"node-local-dns", loopback, v1alpha1.DNSCacheMetricsPort, false})
 	}
 	return list
-}
-
-// kubeProxyLoopback returns the loopback address on which kube-proxy serves metrics. It is in the IP family of
-// bindAddress (getDefaultAddresses in pkg/proxy/apis/config/v1alpha1).
-func kubeProxyLoopback(c *cluster.Cluster) string {
-	bind, _ := c.KubeProxy.Config["bindAddress"].(string)
-	if strings.Contains(cmp.Or(bind, c.Network.PodRanges[0]), ":") {
-		return "::1"
-	}
-	return "127.0.0.1"
 }
 
 // address returns the listen address of the proxy on h.

@@ -47,6 +47,11 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 }
 
 func httpsProbe(c *cluster.Cluster, h v1alpha1.Host, name, path string) resource.Probe {
+	recovery := systemd.Recovery{Advice: "Check the free disk space, and that the registry hosts can reach each " +
+		`other; "journalctl -u ` + Unit + `" on the host shows the log`}
+	if path == registry.ReadyPath { // the other checks depend on other hosts
+		recovery.Restart = systemd.Restart(Unit)
+	}
 	return systemd.HTTPAnswers{Name: name, URL: "https://" + c.RegistryAt(h) + path, CA: cluster.RegistryCA,
-		ServerName: h.Name}
+		ServerName: h.Name, Recovery: recovery}
 }

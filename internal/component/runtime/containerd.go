@@ -56,7 +56,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 				list, restart = append(list, file), append(restart, file.ID())
 			}
 			return append(list, unit,
-				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart})
+				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart},
+				systemd.Inputs{Unit: containerdUnit, Files: resource.TrustStores()})
 		},
 		ensures: []resource.Probe{
 			systemd.UnitActive{Name: containerdUnit},

@@ -70,7 +70,7 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(imagesOf(in, h))} {
 		list, unit.ReloadOn = append(list, file), append(unit.ReloadOn, file.ID())
 	}
-	return append(list, unit)
+	return append(list, unit, systemd.Inputs{Unit: crioUnit, Files: resource.TrustStores()})
 }
 
 // crioNamespaces returns the directories in which CRI-O mounts Pod namespaces. /run/netns is omitted, because other

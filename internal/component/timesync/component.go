@@ -48,7 +48,7 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 		return nil
 	}
 	in := Input{Context: component.Context{Cluster: c}}
-	p := daemon{client: client}.syncProbe(in.isServer(h))
+	p := daemon{unit: Unit, client: client}.syncProbe(in.isServer(h))
 	p.IfInstalled = true
 	return []resource.Probe{p}
 }

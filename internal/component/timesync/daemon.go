@@ -107,8 +107,10 @@ WantedBy=multi-user.target
 // hosts must have selected a source and have at most 2 seconds left to correct. chronyc checks once, and the probe is
 // retried.
 func (d daemon) syncProbe(serves bool) systemd.Answers {
+	recovery := systemd.Recovery{Restart: systemd.Restart(d.unit)}
 	if serves {
-		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}}
+		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}, Recovery: recovery}
 	}
-	return systemd.Answers{Name: "clock", Command: []string{d.client, "-n", "waitsync", "1", "2"}}
+	recovery.Advice = "Check that the host can reach its time servers on UDP port 123; " + resource.SeePlan
+	return systemd.Answers{Name: "clock", Command: []string{d.client, "-n", "waitsync", "1", "2"}, Recovery: recovery}
 }

@@ -68,6 +68,9 @@ func (p *Plan) Announcement() Announcement {
 				a.targets[s.target(r.Resource)] = true
 			}
 		}
+		for _, e := range s.restarts() {
+			a.targets[target{s.Host, e.Fix}] = true
+		}
 		for _, r := range s.Unknown {
 			if t := s.target(r.Resource); warned[t.host] {
 				a.targets[t] = true

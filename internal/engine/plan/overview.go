@@ -133,11 +133,13 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	switch id.Kind {
 	case "file": // the only disruptive files are static Pod manifests
 		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
-	case "pod-restart":
+	case "pod-restart", "pod-inputs":
 		what = "static Pod " + id.Name
 	case "static-pods-gone":
 		what = "static Pod " + c.What
-	case "unit-stopped":
+	case "resolver-copies":
+		what = id.Name
+	case "unit-stopped", "unit-inputs":
 		what = "unit " + id.Name
 	case "object": // the only disruptive objects are workloads with a changed Pod template
 		how := " by a rolling update"
@@ -203,6 +205,9 @@ func dangers(p *Plan) []*danger {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
+		for _, e := range s.restarts() {
+			add(yellow, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
+		}
 		for _, r := range s.Changes {
 			color := warningColor(r.Resource, r.Action)
 			switch {

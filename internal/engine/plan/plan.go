@@ -66,6 +66,8 @@ type StepChange struct {
 	Changes []ResourceChange `json:"changes,omitempty"`
 	// Unhealthy lists the step's failing probes. They must pass once the step's changes, if any, are applied.
 	Unhealthy []Remark `json:"unwell,omitempty"`
+	// Escalations lists what happens if probes keep failing.
+	Escalations []Escalation `json:"escalations,omitempty"`
 	// Unknown lists the resources that could not be observed.
 	Unknown []Remark `json:"unknown,omitempty"`
 	// Blocked lists the resources that cannot be applied.
@@ -275,6 +277,7 @@ func compare(s Step, all Observation) StepChange {
 			c.Unhealthy = append(c.Unhealthy, Remark{p.ID(), why})
 		}
 	}
+	c.Escalations = c.escalations()
 	return c
 }
 
@@ -375,20 +378,22 @@ func (p *Plan) BlockedHosts() map[string]string {
 }
 
 // Digest returns a hash of the plan's changes and of the contents of changed files, which users may not see in full. It
-// excludes health, notes and findings, because these vary between runs.
+// includes the restarts of services that hang, but excludes other health, notes and findings, which vary between runs.
 func (p *Plan) Digest() string {
 	type change struct {
 		Step    StepID
 		Changes []ResourceChange
 		// Contents holds the digests of the files that change.
 		Contents []string
+		// Restarts is omitted if empty, so that the digests of plans saved by older releases stay valid.
+		Restarts []Escalation `json:",omitempty"`
 	}
 	var all []change
 	for _, s := range p.Steps {
-		if len(s.Changes) == 0 {
+		c := change{Step: s.StepID, Changes: s.Changes, Restarts: s.restarts()}
+		if len(c.Changes)+len(c.Restarts) == 0 {
 			continue
 		}
-		c := change{Step: s.StepID, Changes: s.Changes}
 		for _, r := range s.Resources {
 			f, ok := r.(files.File)
 			if ok && slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == f.ID() }) {

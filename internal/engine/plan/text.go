@@ -160,11 +160,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 		}
 		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
 	}
-	for _, r := range s.Unhealthy {
-		if len(s.Changes) == 0 {
-			t.printf(yellow, "    ! up to date but unhealthy: %s: %s\n", r.Resource, r.Text)
-		}
-	}
+	t.health(s)
 }
 
 func (t *textWriter) change(r ResourceChange) {

@@ -20,6 +20,9 @@ type group struct {
 	failed    map[string]bool
 	succeeded bool    // whether any host in the group has recovered from a disruption
 	trials    *trials // outcomes of steps, shared by all host groups
+	// restarts holds a token for each escalation that is restarting a service. Unlike the other fields, it is used by
+	// the goroutines of steps.
+	restarts chan struct{}
 }
 
 // trials tracks the outcome of each step, by name, across all groups of hosts. A change that breaks the kubelet on a
@@ -81,7 +84,7 @@ const reasonUnreachable = ""
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
 		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
-		trials: all,
+		trials: all, restarts: make(chan struct{}, max(1, g.AtOnce)),
 	}
 	for _, m := range g.Members {
 		s.unhealthy[m] = map[string]bool{}

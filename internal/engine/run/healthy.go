@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -36,12 +36,13 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 			within = max(within, slow.Takes())
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, within+lasting, errUnhealthy)
-	defer cancel()
-	pause, lastReason, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
+	deadline, escalations := time.Now().Add(within+lasting), newEscalator(n.change)
+	pause, lastReason, advice := shortestPause, "", ""
 	var since time.Time // time since which the probes have passed without interruption
 	for {
-		unhealthy, err := h.Check(ctx, probes)
+		limited, cancel := context.WithDeadline(ctx, deadline)
+		unhealthy, err := h.Check(limited, probes)
+		cancel()
 		healthy := err == nil && len(unhealthy) == 0
 		switch {
 		case !healthy && !since.IsZero():
@@ -57,52 +58,51 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 				Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", lasting)})
 		}
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			return err
+			return fmt.Errorf("%w%s", err, adviceFor(probes, unhealthy))
 		}
 		if why := describe(unhealthy); why != "" && why != lastReason {
-			lastReason = why
+			lastReason, advice = why, adviceFor(probes, unhealthy)
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
-		fixes := remediations(probes, unhealthy)
-		if len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
-			patience = time.Time{}
-			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: fixes}, e.progress(n)); err != nil {
+		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
+			x, start := resource.EscalationOf(p, unhealthy[p.ID().String()]), time.Now()
+			changed, err := e.escalate(ctx, h, n, p, x)
+			if err != nil {
 				return err
 			}
-			continue
+			escalations.tried(p, x.Fix, changed, time.Now())
+			if !x.Routine { // the time spent waiting for other hosts does not count
+				deadline = deadline.Add(time.Since(start))
+			}
+			// Give the service time to come up, even if the fix came late.
+			if least := time.Now().Add(min(within, time.Minute) + lasting); changed && deadline.Before(least) {
+				deadline = least
+			}
 		}
-		timer := time.NewTimer(pause)
+		if !e.pause(ctx, min(pause, time.Until(deadline))) {
+			return cmp.Or(ctx.Err(), errInterrupted)
+		}
 		pause = min(2*pause, longestPause)
-		select {
-		case <-timer.C:
-		case <-e.o.Interrupt:
-			timer.Stop()
-			return errInterrupted
-		case <-ctx.Done():
-			timer.Stop()
-			if errors.Is(context.Cause(ctx), errUnhealthy) && lastReason == "" {
-				return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
-			}
-			if errors.Is(context.Cause(ctx), errUnhealthy) {
-				return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s", within, lastReason)
-			}
-			return ctx.Err()
+		switch {
+		case time.Now().Before(deadline):
+		case lastReason == "":
+			return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
+		default:
+			return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s%s", within, lastReason,
+				advice)
 		}
 	}
 }
 
-var errUnhealthy = errors.New("health check timed out")
-
-// remediations returns the resources that can repair the failing probes.
-func remediations(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
-	var fixes []resource.Resource
+// adviceFor returns the advice for the first failing probe that apply cannot repair, as a suffix for an error message.
+func adviceFor(probes []resource.Probe, unhealthy map[string]string) string {
 	for _, p := range probes {
 		why := unhealthy[p.ID().String()]
-		if x := resource.EscalationOf(p, why); why != "" && x.Routine {
-			fixes = append(fixes, x.Fix)
+		if x := resource.EscalationOf(p, why); why != "" && x.Action == "" && x.Advice != "" {
+			return ". " + x.AdviceAfterPlan()
 		}
 	}
-	return fixes
+	return ""
 }
 
 // describe lists the failing probes and their reasons on one line.

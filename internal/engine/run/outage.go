@@ -62,8 +62,7 @@ type survey struct {
 }
 
 // admit waits until every replicated service that a step interrupts has enough other healthy replicas.
-func (e *execution) admit(ctx context.Context, n *node) error {
-	outages := n.change.ExpectedOutages()
+func (e *execution) admit(ctx context.Context, n *node, outages []plan.Outage) error {
 	surveys := make([]survey, len(outages))
 	deadline, said := time.Now().Add(outagePatience), ""
 	for len(outages) > 0 {

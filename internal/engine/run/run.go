@@ -57,10 +57,6 @@ type Options struct {
 	HealthyFor time.Duration
 	// Broken lists, by disruption group, the hosts that failed in an earlier run. It comes from Result.Broken.
 	Broken map[string][]string
-	// RemediateAfter is how long a resource.Remediable probe may fail before its remediation is applied. The default is
-	// 75 seconds: when the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have
-	// already exited.
-	RemediateAfter time.Duration
 	// Attempts is the maximum number of consecutive attempts at a step that lose the connection without making
 	// progress. The default is 5.
 	Attempts int
@@ -205,9 +201,6 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	}
 	if o.HealthyFor == 0 {
 		o.HealthyFor = timing.Hold
-	}
-	if o.RemediateAfter == 0 {
-		o.RemediateAfter = 75 * time.Second
 	}
 	if o.Attempts == 0 {
 		o.Attempts = 5

@@ -85,7 +85,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 		}
 		return err
 	}
-	if err := e.admit(ctx, n); err != nil {
+	if err := e.admit(ctx, n, n.change.ExpectedOutages()); err != nil {
 		return err
 	}
 	e.mu.Lock()
@@ -115,7 +115,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 			return err
 		}
 	case changes:
-		if err := h.Apply(ctx, n.Step, progress); err != nil {
+		if err := h.Apply(ctx, n.change.Planned(), progress); err != nil {
 			return err
 		}
 	}

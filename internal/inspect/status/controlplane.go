@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -53,12 +55,11 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 			{"kube-scheduler", c.Scheduler},
 		} {
 			switch {
-			case p.State == Unhealthy && p.Why == noManifest:
-				f.fail(c.Host, p.name+": "+p.Why, applyRepairs)
-			case p.State == Unhealthy && v.apiHost == "" && s.Etcd.Quorum == Unhealthy:
+			case p.State == Unhealthy && p.Why != noManifest && !strings.HasSuffix(p.Why, resource.SuspendedReason) &&
+				v.apiHost == "" && s.Etcd.Quorum == Unhealthy:
 				f.fail(c.Host, p.name+": "+p.Why, quorumFirst)
 			case p.State == Unhealthy:
-				f.fail(c.Host, p.name+": "+p.Why, seeLog(c.Host, p.name))
+				f.fail(c.Host, p.name+": "+p.Why, v.podRemedy(c.Host, p.name))
 			case p.State == Unknown:
 				unit := facts.RuntimeNamed(v.hosts[c.Host].Kubernetes.Runtime).Unit
 				f.fail(c.Host, "the state of "+p.name+" is unknown: "+p.Why,
@@ -71,9 +72,7 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 // addManifestFindings reports stray files in the static Pod manifest directory.
 func (v *statusData) addManifestFindings(f *findingList) {
 	for _, h := range v.cluster.CoreHosts() {
-		var pods []container.StaticPodFound
-		_ = v.found[h.Name].Get(container.StaticPodsReport{}.ID(), &pods) // other findings report the error
-		for _, p := range pods {
+		for _, p := range v.staticPods(h.Name) {
 			file := path.Join(staticpod.Dir, p.File)
 			switch {
 			case p.Copy:

@@ -20,8 +20,7 @@ func (v *statusData) addEndpointFindings(f *findingList, s Status) {
 		if v.cluster.HoldsVIP(*v.cluster.Host(b.Host)) {
 			message = "this host cannot hold the virtual IP (VIP) of the API, " + s.Endpoint.Public + ": "
 		}
-		remedy := applyRepairs + "; \"journalctl -u kubewright-endpoint\" on the host shows which API servers the " +
-			"load balancer reaches"
+		remedy := v.probeRemedy(b.Host, loadbalancer.Probes(v.cluster, *v.cluster.Host(b.Host))...)
 		if noQuorum {
 			remedy = quorumFirst
 		}

@@ -42,7 +42,7 @@ func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
 			f.fail(m.Host, "the state of the etcd member is unknown: "+m.Why, applyRepairs)
 		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // the member is waiting for a quorum
 		case m.State == Unhealthy:
-			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, seeLog(m.Host, main.Name))
+			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, v.podRemedy(m.Host, main.Name))
 		case m.nearlyFull():
 			f.warn(m.Host, fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
 				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the "+
@@ -136,7 +136,7 @@ func (v *statusData) addEventsEtcdFindings(f *findingList, e EtcdStatus) {
 		switch {
 		case v.unreachable(m.Host) != "": // the unreachable host is already reported
 		case m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy):
-			f.fail(m.Host, "the member of the etcd for events is unhealthy: "+m.Why, seeLog(m.Host, of.Name))
+			f.fail(m.Host, "the member of the etcd for events is unhealthy: "+m.Why, v.podRemedy(m.Host, of.Name))
 		case m.State == Healthy && m.nearlyFull():
 			f.warn(m.Host,
 				fmt.Sprintf("the database of the etcd for events has reached %d%% of %s", m.Size*100/m.Quota, quota),

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -52,6 +51,7 @@ func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
 	v.addStaleDataFindings(f)
 	v.addManifestFindings(f)
 	v.addProbeFindings(f)
+	v.addAuditFindings(f)
 	s = v.addPrerequisiteFindings(f, s)
 	v.addNodeFindings(f, s)
 	v.addEndpointFindings(f, s)
@@ -109,11 +109,6 @@ func (f *findingList) sorted() []plan.Finding {
 // applyRepairs is the remedy for differences from the cluster file.
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
-// seeLog returns a remedy that suggests running apply and names the command that shows the program's log.
-func seeLog(host, program string) string {
-	return fmt.Sprintf("%s; \"kubewright logs %s %s\" shows the log", applyRepairs, host, program)
-}
-
 // addUnreachableFindings reports the hosts whose state could not be read.
 func (v *statusData) addUnreachableFindings(f *findingList) {
 	for _, h := range v.cluster.Hosts {
@@ -170,17 +165,12 @@ func (v *statusData) addProbeFindings(f *findingList) {
 			if one.Probes == nil {
 				continue
 			}
-			remedy := applyRepairs
 			for _, p := range one.Probes(v.cluster, h) {
-				if unit, ok := p.(systemd.UnitActive); ok {
-					remedy = applyRepairs + "; \"journalctl -u " + unit.Name + "\" on the host shows the log"
-				}
 				why := failed[p.ID().String()]
 				if _, later := p.(systemd.Activates); later && why != "" {
-					f.warn(h.Name, why,
-						"Run \"kubewright apply\" to enable it and do any overdue work; a failed run is retried")
+					f.warn(h.Name, why, v.probeRemedy(h.Name, p))
 				} else if why != "" {
-					f.fail(h.Name, why, remedy)
+					f.fail(h.Name, why, v.probeRemedy(h.Name, p))
 					break
 				}
 			}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -59,8 +60,10 @@ func (v *statusData) nodeRemedy(n NodeStatus) string {
 	case has("MemoryPressure"), has("PIDPressure"):
 		return "Find the Pods or processes that use up the host's memory or process IDs, and limit or move them; " +
 			"\"kubectl describe node " + n.Name + "\" lists the Pods"
+	case n.Why == unregistered:
+		return seeKubelet + ". " + applyRepairs
 	}
-	return seeKubelet + ". " + applyRepairs
+	return cmp.Or(v.hostRemedy(*v.cluster.Host(n.Name)), kubenode.Ready{Name: n.Name}.Escalation(n.Why).Remedy())
 }
 
 // NodeStatus describes the state of a node.
@@ -94,7 +97,7 @@ func (v *statusData) nodes() []NodeStatus {
 		if i := slices.IndexFunc(known, func(n kubenode.NodeFound) bool { return n.Name == h.Name }); i >= 0 {
 			s.read(known[i])
 		} else if why == "" {
-			s.State, s.Why = Unhealthy, "the kubelet has not registered the node"
+			s.State, s.Why = Unhealthy, unregistered
 		}
 		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		if kubelet != "" && s.State != Healthy {

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // addStaleDataFindings reports etcd members with stale data. Where apply would not replace the member, it also removes
@@ -16,7 +18,9 @@ func (v *statusData) addStaleDataFindings(f *findingList) {
 		stale, stuck := etcd.StaleFindings(v.cluster, e, v.hosts)
 		causes.problems(stale)
 		for i, other := range f.list {
-			if slices.Contains(stuck, other.Host) && strings.Contains(other.Remedy, applyRepairs) {
+			explained := strings.Contains(other.Remedy, resource.SeePlan) &&
+				slices.ContainsFunc(stale, func(cause plan.Finding) bool { return cause.Host == other.Host })
+			if explained || slices.Contains(stuck, other.Host) && strings.Contains(other.Remedy, "kubewright apply") {
 				f.list[i].Remedy = "Resolve the stale etcd data on this host first"
 			}
 		}

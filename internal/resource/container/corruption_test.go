@@ -26,11 +26,11 @@ func TestCorruptionInLog(t *testing.T) {
 		strings.ReplaceAll(boltPanic, "go.etcd.io/bbolt", "example.com/plugin"):                   false,
 		`time="t" level=fatal msg="Failed to run CRI service" error="failed to recover state: failed to reserve ` +
 			`sandbox name \"a\": name \"a\" is reserved for \"b\""`: true,
-		"failed to start daemon: volume store metadata database (/v/metadata.db): invalid database": true,
-		`time="t" level=fatal msg="loading \"/s/overlay-layers/layers.json\": invalid character 'x'"`:                   true,
-		`time="t" level=fatal msg="write /r/io.containerd.metadata.v1.bolt/meta.db: no space left on device"`:           false,
-		`time="t" level=fatal msg="io.containerd.metadata.v1.bolt: timeout"`:                                            false,
-		`time="t" level=error msg="a container said database: invalid database"`:                                        false,
+		"failed to start daemon: volume store metadata database (/v/metadata.db): invalid database":           true,
+		`time="t" level=fatal msg="loading \"/s/overlay-layers/layers.json\": invalid character 'x'"`:         true,
+		`time="t" level=fatal msg="write /r/io.containerd.metadata.v1.bolt/meta.db: no space left on device"`: false,
+		`time="t" level=fatal msg="io.containerd.metadata.v1.bolt: timeout"`:                                  false,
+		`time="t" level=error msg="a container said database: invalid database"`:                              false,
 	} {
 		if got := corruptionIn(strings.Split(log, "\n")); (got != "") != corrupt {
 			t.Errorf("got %q from:\n%s", got, log)

@@ -3,6 +3,8 @@ package container
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -22,10 +24,45 @@ type PodRules struct {
 	App   string `json:"app"`
 	// Chain is the chain that the Pod creates instead of tables when it runs in iptables mode.
 	Chain string `json:"chain"`
+	// Metrics is the URL of kube-proxy's metrics, which show whether it has written its rules yet. It may be empty.
+	Metrics string `json:"metrics,omitempty"`
 }
 
 // rulesTime is how long a new container may take to write its rules.
 const rulesTime = 30 * time.Second
+
+// slowRulesTime replaces rulesTime for a kube-proxy that has not reported a successful sync. It may still be starting
+// on a loaded host, or reading the Services of a large cluster.
+const slowRulesTime = 5 * time.Minute
+
+// maxMetrics is the number of bytes read from kube-proxy's metrics, which have about 100 KB.
+const maxMetrics = 4 << 20
+
+// allowance returns how long a new container may run without its rules.
+func (r PodRules) allowance(ctx context.Context) time.Duration {
+	if r.Metrics == "" {
+		return rulesTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.Metrics, nil)
+	if err != nil {
+		return slowRulesTime
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return slowRulesTime
+	}
+	defer func() { _ = response.Body.Close() }()
+	metrics, _ := io.ReadAll(io.LimitReader(response.Body, maxMetrics)) // on error, use what was read
+	for line := range strings.Lines(string(metrics)) {
+		if strings.HasPrefix(line, "kubeproxy_sync_proxy_rules_last_timestamp_seconds") &&
+			!strings.HasSuffix(line, " 0\n") {
+			return rulesTime
+		}
+	}
+	return slowRulesTime
+}
 
 // ID identifies the resource by the label value.
 func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name: r.App} }
@@ -39,11 +76,15 @@ func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cr
 		}
 	}
 	pods, _ := env.CRI.Pods(ctx, map[string]string{r.Label: r.App})
+	if len(pods) == 0 {
+		return nil
+	}
+	allowance := r.allowance(ctx)
 	return slices.DeleteFunc(pods, func(p *cri.PodSandbox) bool {
 		containers, _ := env.CRI.Containers(ctx, p.GetId())
 		return !slices.ContainsFunc(containers, func(c *cri.Container) bool {
 			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
-				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > rulesTime
+				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > allowance
 		})
 	})
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // RuntimeAnswers checks that the container runtime responds to CRI requests, as the kubelet would send them.
@@ -89,7 +89,9 @@ type RuntimeRestarted struct {
 }
 
 // ID returns the same ID on every host.
-func (RuntimeRestarted) ID() resource.ID { return resource.ID{Kind: "runtime-restarted", Name: "services"} }
+func (RuntimeRestarted) ID() resource.ID {
+	return resource.ID{Kind: "runtime-restarted", Name: "services"}
+}
 
 // Observe returns Absent if a restart of every service is due.
 func (r RuntimeRestarted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
@@ -102,7 +104,9 @@ func (r RuntimeRestarted) Observe(ctx context.Context, env *resource.Env) (resou
 }
 
 // Diff reports the restart if it is due.
-func (RuntimeRestarted) Diff(o resource.Observed) []resource.Change { return systemd.Restarted{}.Diff(o) }
+func (RuntimeRestarted) Diff(o resource.Observed) []resource.Change {
+	return systemd.Restarted{}.Diff(o)
+}
 
 // Apply restarts the services.
 func (r RuntimeRestarted) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {

@@ -33,10 +33,20 @@ const MaybeNoImage = "its image may be missing; see \"journalctl -u kubelet\""
 // ID identifies the check by the Pod's name.
 func (p StaticPodRuns) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
-// Escalation makes the kubelet start the Pod.
-func (p StaticPodRuns) Escalation(string) resource.Escalation {
-	return resource.Escalation{Action: "restart the kubelet", Fix: StaticPodStarted{Name: p.Name, Digest: p.Digest},
-		After: startTimeout, Routine: true}
+// Escalation restarts a suspended container, or makes the kubelet start the Pod. The kubelet already restarts a
+// container that crashes, so that needs the user.
+func (p StaticPodRuns) Escalation(why string) resource.Escalation {
+	switch {
+	case why == p.Name+" "+resource.SuspendedReason:
+		return RestartHung(p.Name, "")
+	case strings.HasSuffix(why, MaybeNoImage):
+		return resource.Escalation{Action: "load any missing image"}
+	case strings.HasPrefix(why, "container "):
+		return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + resource.SeePlan}
+	}
+	// When the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have exited.
+	return resource.Escalation{Action: "restart the kubelet if it has not started " + p.Name,
+		Fix: StaticPodStarted{Name: p.Name, Digest: p.Digest}, After: 75 * time.Second, Routine: true}
 }
 
 // Follows returns the manifest's ID: the check cannot pass until the manifest is up to date.
@@ -115,6 +125,8 @@ func (p StaticPodRuns) checkContainers(ctx context.Context, env *resource.Env, p
 		switch {
 		case c.GetState() == cri.ContainerState_CONTAINER_EXITED:
 			return p.describeExit(ctx, env, c, ""), nil
+		case running && suspended(env, c.GetId()):
+			return p.Name + " " + resource.SuspendedReason, nil
 		case running && (before == nil || age < 0 || age > systemd.CrashPause):
 			// healthy; a negative age only means that the clock was set back
 		case before != nil:

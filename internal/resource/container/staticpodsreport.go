@@ -32,6 +32,8 @@ type StaticPodFound struct {
 	Copy bool `json:"copy,omitempty"`
 	// Ours is true if the file duplicates a manifest that Kubewright wrote, in which case apply moves it away.
 	Ours bool `json:"ours,omitempty"`
+	// LostLog explains why the Pod's audit log is no longer written. It is empty if the log is written or not wanted.
+	LostLog string `json:"lostLog,omitempty"`
 }
 
 // staticPodsDir is the kubelet's static Pod directory, the same as with kubeadm.
@@ -71,8 +73,24 @@ func (r StaticPodsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			if err != nil {
 				return nil, err
 			}
+			p.LostLog = lostLog(ctx, env, InputsOf(*pod))
 		}
 		found = append(found, p)
 	}
 	return found, nil
+}
+
+// lostLog describes an audit log that a running static Pod no longer writes, or returns "".
+func lostLog(ctx context.Context, env *resource.Env, r PodInputs) string {
+	if r.AuditLog == "" {
+		return ""
+	}
+	c, _ := runningStaticPod(ctx, env, r.Name) // the Pod's health check reports the error
+	if c == nil {
+		return ""
+	}
+	if p, found := resource.ContainerProcess(env, c.id); found {
+		return r.lostLog(env, p)
+	}
+	return ""
 }

@@ -90,6 +90,12 @@ func (p ExternalAnswers) ID() resource.ID {
 	return resource.ID{Kind: "external-etcd-answers", Name: "machine"}
 }
 
+// Escalation returns advice, because Kubewright does not manage an external etcd.
+func (p ExternalAnswers) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: "Check that the external etcd has a quorum, and that this host can reach it " +
+		"with the endpoints and certificates in etcd.external"}
+}
+
 // Check queries each endpoint once.
 func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	servers, err := p.queryAll(ctx, env)

@@ -21,6 +21,11 @@ func (h Healthy) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member-healthy", Name: strings.Join(h.URLs, ",")}
 }
 
+// Escalation returns advice, because the member's host is not in the cluster file.
+func (h Healthy) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: `Start that etcd member, or remove it with "etcdctl member remove"`}
+}
+
 // Check makes a linearizable read.
 func (h Healthy) Check(ctx context.Context, env *resource.Env) (string, error) {
 	config, err := etcdCredentials(env, h.Client)

@@ -41,7 +41,7 @@ func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observ
 			Blocked: fmt.Sprintf("%s refers to %s, which is a directory; expected a file", r.By, r.Path)}, nil
 	}
 	return resource.Observed{State: resource.Present,
-		Note: "the file is not in the cluster file's \"files\", so apply restarts nothing when it changes"}, nil
+		Note: "the file is not in the cluster file's \"files\", so apply only restarts its reader on a change"}, nil
 }
 
 // Diff reports no changes: either the file exists or the resource is blocked.

@@ -107,6 +107,13 @@ func (m *Machine) SetCrashes(name string, times, code int) {
 	u.service, u.since = resource.ServiceState{Restarts: times, Code: code}, m.now()
 }
 
+// SetService sets the state of a service's processes until its next start.
+func (m *Machine) SetService(name string, s resource.ServiceState) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unit(name).service = s
+}
+
 // Starts returns how often a stopped unit was started, not counting reboots.
 func (m *Machine) Starts(name string) int {
 	m.mu.Lock()
@@ -244,6 +251,8 @@ func (s systemd) Restart(_ context.Context, name string) error {
 		s.m.started(name, u)
 	})
 }
+
+func (s systemd) ForceRestart(ctx context.Context, name string) error { return s.Restart(ctx, name) }
 
 func (s systemd) Reload(_ context.Context, name string) error {
 	if err := s.change("reload", name, true, func(u *unit) {

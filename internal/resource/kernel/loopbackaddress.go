@@ -50,6 +50,11 @@ func (a LoopbackAddress) Apply(ctx context.Context, env *resource.Env, _ resourc
 	return env.Systemd.Reload(ctx, a.Unit)
 }
 
+// Escalation refers to the resource of the same name.
+func (a LoopbackAddress) Escalation(string) resource.Escalation {
+	return resource.Escalation{Action: "add the address again"}
+}
+
 // Check reports a missing address.
 func (a LoopbackAddress) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if o, err := a.Observe(ctx, env); err != nil || o.State != resource.Absent {

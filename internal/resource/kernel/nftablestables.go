@@ -59,6 +59,11 @@ func (t NftablesTables) Apply(ctx context.Context, env *resource.Env, _ resource
 	return env.Systemd.Reload(ctx, t.Unit)
 }
 
+// Escalation refers to the resource of the same name.
+func (t NftablesTables) Escalation(string) resource.Escalation {
+	return resource.Escalation{Action: "load the nftables rules again"}
+}
+
 // Check reports the missing tables.
 func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (string, error) {
 	o, err := t.Observe(ctx, env)

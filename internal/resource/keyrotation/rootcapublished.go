@@ -65,3 +65,9 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 	}
 	return why, nil
 }
+
+// Escalation returns advice, because only the controller manager publishes the CA bundle.
+func (p RootCAPublished) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: "Check that a controller manager leads, and that no webhook rejects its " +
+		`updates of the ConfigMap kube-root-ca.crt; "kubewright status" reports both`}
+}

@@ -66,6 +66,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
 	container.PodRules{}, container.HostPorts{}, container.Relisted{},
+	container.HungPodRestarted{}, container.PodInputs{}, container.ResolverCopies{}, systemd.Inputs{},
 	container.Calico{}, container.CalicoAddresses{},
 	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{}, checkpoint.Readable{},
 	container.RuntimeRestarted{}, containerd.StoreRebuilt{},

@@ -21,6 +21,11 @@ func (p Activates) ID() resource.ID { return resource.ID{Kind: "unit-activates",
 // service returns the name of the service that the unit activates.
 func (p Activates) service() string { return strings.TrimSuffix(p.Name, path.Ext(p.Name)) + ".service" }
 
+// Escalation refers to the unit's own resources.
+func (p Activates) Escalation(string) resource.Escalation {
+	return resource.Escalation{Action: "enable it and do any overdue work", Advice: "a failed run is retried"}
+}
+
 // Check queries systemd.
 func (p Activates) Check(ctx context.Context, env *resource.Env) (string, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)

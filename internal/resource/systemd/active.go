@@ -2,10 +2,12 @@ package systemd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -17,8 +19,31 @@ type UnitActive struct {
 // ID identifies the check by the unit's name.
 func (p UnitActive) ID() resource.ID { return resource.ID{Kind: "unit-active", Name: p.Name} }
 
+// Escalation restarts a suspended unit. The Unit resource starts a stopped one. systemd already restarts a unit that
+// crashes, so that needs the user.
+func (p UnitActive) Escalation(why string) resource.Escalation {
+	if advice := editAdvice(p.Name, why); advice != "" {
+		return resource.Escalation{Advice: advice}
+	}
+	switch suspended := strings.HasPrefix(why, p.Name+" "+resource.SuspendedReason); {
+	case suspended && p.Name == facts.DockerUnit: // a restart of the user's Docker may stop all containers
+		return resource.Escalation{Advice: `Resume it with "systemctl kill --signal=CONT ` + p.Name + `" or ` +
+			`"systemctl thaw ` + p.Name + `" on the host`}
+	case suspended:
+		return Restart(p.Name)
+	case !strings.HasPrefix(why, p.Name+" is activating") && !strings.HasPrefix(why, p.Name+" is crash-looping"):
+		return resource.Escalation{Action: "start " + p.Name, Advice: seeJournal(p.Name)}
+	case strings.Contains(why, foreignMark):
+		return resource.Escalation{Advice: "Check the settings in those files; " + seeJournal(p.Name) + ", and " +
+			resource.SeePlan}
+	}
+	return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + seeJournal(p.Name) +
+		", and " + resource.SeePlan}
+}
+
 // Check reports an unhealthy unit with its state, how often it has exited, and its last log lines. A unit that systemd
-// restarted counts as healthy once it has run for longer than CrashPause.
+// restarted counts as healthy once it has run for longer than CrashPause. A flag that a user passes to the unit and
+// that its program does not know is an error, because waiting cannot help.
 func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
@@ -28,13 +53,16 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 		return "", fmt.Errorf("systemd unit %s not found", p.Name)
 	}
 	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
-	// A negative age only means that the clock was set back.
-	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
-		return "", nil
-	}
 	var s resource.ServiceState
 	if strings.HasSuffix(p.Name, ".service") {
 		s, _ = env.Systemd.Service(ctx, p.Name) // on error, report only the state
+	}
+	if active && suspended(env, u, s) {
+		return p.Name + " " + resource.SuspendedReason, nil
+	}
+	// A negative age only means that the clock was set back.
+	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
+		return "", nil
 	}
 	why := p.Name + " is " + u.Active
 	switch {
@@ -45,8 +73,9 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 	case s.Code != 0:
 		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
 	}
-	if said := FailureLog(ctx, env.Systemd, p.Name); len(said) > 0 {
-		why += ": " + strings.Join(said, " | ")
+	cause, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
+	if why = resource.WithReason(why, cause); certain {
+		return "", errors.New(why)
 	}
 	return why, nil
 }

@@ -17,6 +17,7 @@ type Answers struct {
 	Command []string `json:"command"`
 	// IfInstalled makes the check pass on a host that does not have the program.
 	IfInstalled bool `json:"ifInstalled,omitempty"`
+	Recovery    `json:"-"`
 }
 
 // ID identifies the check by the service's name.

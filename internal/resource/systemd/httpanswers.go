@@ -32,6 +32,7 @@ type HTTPAnswers struct {
 	ServerName string `json:"serverName,omitempty"`
 	// Certificate is the path, without extension, of an optional client certificate and key.
 	Certificate string `json:"certificate,omitempty"`
+	Recovery    `json:"-"`
 }
 
 const (

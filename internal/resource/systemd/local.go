@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -111,7 +112,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 		return s
 	}
 	u := resource.UnitState{Name: text("Id"), Load: text("LoadState"), Active: text("ActiveState"),
-		File: text("UnitFileState")}
+		File: text("UnitFileState"), Frozen: text("FreezerState") == "frozen"}
 	u.Reload, _ = properties["NeedDaemonReload"].(bool)
 	// systemd checks only the file that it loaded, and misses a new file in /etc that overrides a package's unit file.
 	if from := text("FragmentPath"); strings.HasPrefix(strings.TrimPrefix(from, "/usr"), "/lib/") {
@@ -137,7 +138,10 @@ func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState
 	}
 	restarts, _ := properties["NRestarts"].(uint32)
 	code, _ := properties["ExecMainStatus"].(int32)
-	return resource.ServiceState{Restarts: int(restarts), Code: int(code)}, nil
+	main, _ := properties["MainPID"].(uint32)
+	cgroup, _ := properties["ControlGroup"].(string)
+	return resource.ServiceState{Restarts: int(restarts), Code: int(code), Main: resource.Process(main), Cgroup: cgroup,
+		LeavesChildren: properties["KillMode"] == "process"}, nil
 }
 
 // Loaded returns the sorted names of the loaded units that match the patterns.
@@ -293,11 +297,12 @@ func (l *Local) Mask(ctx context.Context, name string) error {
 	})
 }
 
-// Unmask is the reverse of Mask.
+// Unmask is the reverse of Mask, and of "systemctl mask --runtime".
 func (l *Local) Unmask(ctx context.Context, name string) error {
 	return l.changeUnitFiles(ctx, "unmasking", name, func(conn *dbus.Conn) error {
-		_, err := conn.UnmaskUnitFilesContext(ctx, []string{name}, false)
-		return err
+		_, lasting := conn.UnmaskUnitFilesContext(ctx, []string{name}, false)
+		_, untilReboot := conn.UnmaskUnitFilesContext(ctx, []string{name}, true)
+		return errors.Join(lasting, untilReboot)
 	})
 }
 

@@ -3,19 +3,43 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/timing"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Restart returns the escalation for a service that runs but does not work.
 func Restart(unit string) resource.Escalation {
-	return resource.Escalation{Action: "restart " + unit, Fix: Restarted{Name: unit}, After: 30 * time.Second,
-		Restarts: Unit{Name: unit}.ID(), Advice: `"journalctl -u ` + unit + `" on the host shows the log`}
+	return resource.Escalation{Action: "restart " + unit, Fix: Restarted{Name: unit}, After: timing.Patience,
+		Restarts: Unit{Name: unit}.ID(), Advice: seeJournal(unit)}
+}
+
+func seeJournal(unit string) string { return `"journalctl -u ` + unit + `" on the host shows the log` }
+
+// Silent reports whether a probe's reason says that a service did not respond in time.
+func Silent(why string) bool { return strings.Contains(why, " did not respond within ") }
+
+// Recovery holds the responses to a failing check of a server. It stays on the workstation.
+type Recovery struct {
+	// Restart is the escalation if the server itself is at fault.
+	Restart resource.Escalation
+	// Advice applies to a server that depends on others, and reports that it is unhealthy. A restart would not help
+	// then, so such a server is restarted only if it does not respond at all.
+	Advice string
+}
+
+// Escalation returns the restart or the advice.
+func (r Recovery) Escalation(why string) resource.Escalation {
+	if r.Restart.Action != "" && (r.Advice == "" || Silent(why)) {
+		return r.Restart
+	}
+	return resource.Escalation{Advice: r.Advice}
 }
 
 // Restarted restarts a service that hangs. It is an escalation, and never one of a step's resources. It leaves a
-// service alone that is not running or has only just started.
+// service alone that is not running, or that has only just started and is not suspended.
 type Restarted struct {
 	Name string `json:"name"` // full unit name: "kubelet.service"
 }
@@ -32,7 +56,8 @@ func (r Restarted) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", r.Name, err)
 	}
-	if u.Active == "active" && env.Kernel.Now().Sub(u.Since).Abs() > startGrace {
+	s, _ := env.Systemd.Service(ctx, r.Name) // on error, decide by the age alone
+	if u.Runs() && suspended(env, u, s) || u.Active == "active" && env.Kernel.Now().Sub(u.Since).Abs() > startGrace {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
@@ -48,5 +73,5 @@ func (r Restarted) Diff(o resource.Observed) []resource.Change {
 
 // Apply restarts the service.
 func (r Restarted) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	return env.Systemd.Restart(ctx, r.Name)
+	return env.Systemd.ForceRestart(ctx, r.Name)
 }

@@ -267,7 +267,8 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			start = sd.Restart // it is still starting with the old configuration
 		}
 		if err := start(ctx, u.Name); err != nil {
-			return err
+			files, _ := blame(foreignFiles(env, u.Name), FailureLog(ctx, env.Systemd, u.Name))
+			return fmt.Errorf("%w%s", err, files)
 		}
 	case u.Active && again != nil:
 		if err := again(ctx, u.Name); err != nil {
@@ -361,7 +362,8 @@ func (u Unit) WhyNot(ctx context.Context, env *resource.Env) string {
 	if err != nil || !u.Active || s.Active == "active" {
 		return ""
 	}
-	return strings.Join(FailureLog(ctx, env.Systemd, u.Name), " | ")
+	why, _ := explainFailure(env, u.Name, FailureLog(ctx, env.Systemd, u.Name))
+	return why
 }
 
 // KubeletUnit is the conventional name of the kubelet's unit.

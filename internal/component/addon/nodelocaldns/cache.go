@@ -28,7 +28,8 @@ func cacheResources(in component.Context, h v1alpha1.Host, image files.HostImage
 
 func cacheProbes() []resource.Probe {
 	return []resource.Probe{systemd.UnitActive{Name: Unit}, systemd.HTTPAnswers{Name: "DNS cache",
-		URL: fmt.Sprintf("http://127.0.0.1:%d/health", v1alpha1.DNSCacheHealthPort)}}
+		URL:      fmt.Sprintf("http://127.0.0.1:%d/health", v1alpha1.DNSCacheHealthPort),
+		Recovery: systemd.Recovery{Restart: systemd.Restart(Unit)}}}
 }
 
 // corefile returns the Corefile of the cache. It forwards all names to the cluster DNS, so the stub domains, rewrites

@@ -136,7 +136,9 @@ func (c *testContainerd) Damaged(context.Context, string, string, []string) (map
 	return nil, c.snapshotterError
 }
 
-func (c *testContainerd) PluginErrors(context.Context, string) ([]string, error) { return c.plugins, nil }
+func (c *testContainerd) PluginErrors(context.Context, string) ([]string, error) {
+	return c.plugins, nil
+}
 
 // Load stores the missing layers. It stores nothing if any of them is invalid.
 func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []resource.ImageManifest,

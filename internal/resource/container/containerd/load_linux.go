@@ -51,7 +51,7 @@ type loader struct {
 	content     content.Store
 	snapshots   snapshots.Snapshotter
 	snapshotter string
-	root string // the snapshotter's directory; empty if it has none
+	root        string // the snapshotter's directory; empty if it has none
 	layer       resource.LayerSource
 	unpacked    string         // a directory on the file system that layers were unpacked to; empty if none were
 	syncing     errgroup.Group // syncs that file system, one sync at a time

@@ -1,0 +1,136 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Escalation describes what happens if one of a step's probes keeps failing. It has either an action or advice.
+type Escalation struct {
+	Probe resource.ID `json:"probe"`
+	// Action is what apply does once the probe has failed for AfterSeconds.
+	Action       string `json:"action,omitempty"`
+	AfterSeconds int    `json:"afterSeconds,omitempty"`
+	// Disturbs is set if the action restarts a service, which apply does only if the plan announced it.
+	Disturbs bool `json:"disturbs,omitempty"`
+	// Advice is what the user must do, because apply cannot repair the fault.
+	Advice string `json:"advice,omitempty"`
+	// Fix identifies the resource that performs the action.
+	Fix resource.ID `json:"-"`
+}
+
+func (e Escalation) String() string {
+	if e.Action == "" {
+		return e.Advice
+	}
+	return fmt.Sprintf("if it is still unhealthy after %s: %s", time.Duration(e.AfterSeconds)*time.Second, e.Action)
+}
+
+// escalations returns the escalations of a step: those of its failing probes, and the routine ones that may follow its
+// changes. Advice is omitted if the step has changes, which may repair the fault.
+func (s *StepChange) escalations() []Escalation {
+	if !s.Work() {
+		return nil
+	}
+	var list []Escalation
+	for _, p := range slices.Concat(s.Ensures, s.Restores) {
+		why := s.failure(p)
+		x := resource.EscalationOf(p, why)
+		e := Escalation{Probe: p.ID()}
+		switch {
+		case x.Fix == nil && x.Action == "" && x.Advice != "" && why != "" && len(s.Changes) == 0:
+			e.Advice = x.AdviceAfterPlan()
+		case x.Fix == nil:
+			continue
+		case x.Routine && (why != "" || len(s.Changes) > 0), why != "" && !s.starts(x.Restarts):
+			e.Action, e.AfterSeconds, e.Disturbs, e.Fix = x.Action, int(x.After.Seconds()), !x.Routine, x.Fix.ID()
+		default:
+			continue
+		}
+		// Several probes of one service share their escalation.
+		same := func(other Escalation) bool { return other.Fix == e.Fix && other.Advice == e.Advice }
+		if !slices.ContainsFunc(list, same) {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// failure returns the reason why a probe failed during planning, or "" if it passed.
+func (s *StepChange) failure(p resource.Probe) string {
+	for _, r := range s.Unhealthy {
+		if r.Resource == p.ID() {
+			return r.Text
+		}
+	}
+	return ""
+}
+
+// starts reports whether the step's changes start or restart the process that a unit or manifest defines.
+func (s *StepChange) starts(id resource.ID) bool {
+	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+		activates := slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.New == "active" })
+		return r.Resource == id && (r.Action == Create || r.disturbs() || activates)
+	})
+}
+
+// Announces reports whether the plan shows that the step may apply a fix.
+func (s *StepChange) Announces(fix resource.ID) bool {
+	return slices.ContainsFunc(s.Escalations, func(e Escalation) bool { return e.Fix == fix })
+}
+
+// restarts returns the escalations that restart a service.
+func (s *StepChange) restarts() []Escalation {
+	return slices.DeleteFunc(slices.Clone(s.Escalations), func(e Escalation) bool { return !e.Disturbs })
+}
+
+// OutagesOf returns the service replicas, such as etcd members, that an escalation stops.
+func (s *StepChange) OutagesOf(x resource.Escalation) []Outage {
+	return slices.DeleteFunc(slices.Clone(s.Outages), func(o Outage) bool {
+		return len(o.Causes) > 0 && !slices.Contains(o.Causes, x.Restarts)
+	})
+}
+
+// Planned returns the step without those resource.PlannedOnly resources for which the plan shows no change.
+func (s *StepChange) Planned() Step {
+	step := s.Step
+	step.Resources = slices.DeleteFunc(slices.Clone(step.Resources), func(r resource.Resource) bool {
+		_, only := r.(resource.PlannedOnly)
+		return only && !slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+	})
+	return step
+}
+
+// Withhold removes from a later plan the disruptive escalations that the user did not see in the original plan.
+func (a Announcement) Withhold(later *Plan) {
+	for i := range later.Steps {
+		s := &later.Steps[i]
+		s.Escalations = slices.DeleteFunc(s.Escalations, func(e Escalation) bool {
+			return e.Disturbs && !a.targets[target{s.Host, e.Fix}]
+		})
+	}
+}
+
+// health writes a step's failing probes and its escalations. For a step with changes, it writes only the escalations,
+// and the routine ones only with TextOptions.Notes.
+func (t *textWriter) health(s *StepChange) {
+	if len(s.Changes) == 0 {
+		for _, r := range s.Unhealthy {
+			t.printf(yellow, "    ! up to date but unhealthy: %s: %s\n", r.Resource, r.Text)
+			if i := slices.IndexFunc(s.Escalations, func(e Escalation) bool { return e.Probe == r.Resource }); i >= 0 {
+				t.printf(yellow, "        %s\n", s.Escalations[i])
+			}
+		}
+		return
+	}
+	for _, e := range s.Escalations {
+		if e.Disturbs {
+			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe, e)
+		} else if t.o.Notes {
+			t.printf("", "    waits for %s; %s\n", e.Probe, e)
+		}
+	}
+}

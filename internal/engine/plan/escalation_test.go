@@ -1,0 +1,72 @@
+package plan_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// planWithProbe plans a step with one unit, whose probe fails for the given reason.
+func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan {
+	t.Helper()
+	const name = "kubelet.service"
+	steps := []plan.Step{{StepID: id("m1", "kubelet"), Ensures: []resource.Probe{systemd.UnitActive{Name: name}},
+		Resources: []resource.Resource{systemd.Unit{Name: name, Active: true, Enabled: true}}}}
+	o := plan.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
+	if why != "" {
+		o.Unhealthy = map[string]string{"unit-active " + name: name + " " + why}
+	}
+	p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
+		Found: compared(steps, map[string]plan.Observation{"m1": o})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestPlanShowsEscalations(t *testing.T) {
+	const restart = "if it is still unhealthy after 30s: restart kubelet.service"
+	for name, c := range map[string]struct {
+		unit            resource.Observed
+		why, text, json string
+	}{
+		"it hangs": {runs(), resource.SuspendedReason, restart,
+			`"action":"restart kubelet.service","afterSeconds":30,"disturbs":true`},
+		"it hangs, and has another change": {present("active", "active", "enabled", "disabled"),
+			resource.SuspendedReason, restart, `"disturbs":true`},
+		"it crashes":         {runs(), "is crash-looping", "Correct the error", `"advice":"Correct the error`},
+		"a change starts it": {present("active", "activating", "enabled", "enabled"), resource.SuspendedReason, "", ""},
+	} {
+		p := planWithProbe(t, c.unit, c.why)
+		encoded, err := json.Marshal(p)
+		if got := text(t, p, plan.TextOptions{}); err != nil || !strings.Contains(got, c.text) ||
+			!strings.Contains(string(encoded), c.json) || (c.text == "") != (len(p.Steps[0].Escalations) == 0) {
+			t.Errorf("%s: %v\n%s\n%s", name, err, got, encoded)
+		}
+	}
+}
+
+func TestRestartsMustBeAnnounced(t *testing.T) {
+	hung := func() *plan.Plan { return planWithProbe(t, runs(), resource.SuspendedReason) }
+	healthy := planWithProbe(t, runs(), "")
+	if hung().Digest() == healthy.Digest() {
+		t.Error("a plan that was saved without the restart would allow it")
+	}
+	for first, want := range map[*plan.Plan]int{hung(): 1, healthy: 0} {
+		later := hung()
+		if first.Announcement().Withhold(later); len(later.Steps[0].Escalations) != want {
+			t.Errorf("the later plan has the escalations %v; want %d", later.Steps[0].Escalations, want)
+		}
+	}
+	a, b := container.PodInputs{Name: "a"}, container.PodInputs{Name: "b"}
+	s := plan.StepChange{Step: plan.Step{Resources: []resource.Resource{a, b, systemd.Unit{}}},
+		Changes: []plan.ResourceChange{{Resource: b.ID()}}}
+	if got := s.Planned().Resources; len(got) != 2 || got[0].ID() != b.ID() {
+		t.Errorf("the step applies %v", got)
+	}
+}

@@ -1,0 +1,72 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// probeRemedy returns the remedy for the first of the probes that fails on a host, or "" if all pass. It comes from the
+// escalation that apply uses.
+func (v *statusData) probeRemedy(host string, probes ...resource.Probe) string {
+	for _, p := range probes {
+		if why := v.unhealthy[host][p.ID().String()]; why != "" {
+			return resource.EscalationOf(p, why).Remedy()
+		}
+	}
+	return ""
+}
+
+// staticPods returns the static Pods of a host, or none if they are unknown. Other findings report that error.
+func (v *statusData) staticPods(host string) []container.StaticPodFound {
+	var pods []container.StaticPodFound
+	_ = v.found[host].Get(container.StaticPodsReport{}.ID(), &pods)
+	return pods
+}
+
+// podRemedy returns the remedy for an unhealthy etcd member or control plane component.
+func (v *statusData) podRemedy(host, name string) string {
+	log := `"kubewright logs ` + host + " " + name + `" shows the log`
+	if v.program(host, name).Why == noManifest {
+		return applyRepairs
+	}
+	for _, p := range v.staticPods(host) {
+		if p.Name == name && !p.Copy && p.Unhealthy != "" {
+			return resource.EscalationOf(container.StaticPodRuns{Name: name}, p.Unhealthy).Remedy() + "; " + log
+		}
+	}
+	_, probes := v.all.Health(v.cluster, *v.cluster.Host(host))
+	for _, p := range probes {
+		if remedy := v.probeRemedy(host, p); p.ID().Name == name && remedy != "" {
+			return remedy + "; " + log
+		}
+	}
+	return component.UnhealthyPodAdvice + "; " + log
+}
+
+// hostRemedy returns the remedy for a failing probe on a host that can make its node unhealthy, or "" if there is none.
+func (v *statusData) hostRemedy(h v1alpha1.Host) string {
+	_, probes := v.all.Health(v.cluster, h)
+	return v.probeRemedy(h.Name, slices.DeleteFunc(probes, func(p resource.Probe) bool {
+		_, timer := p.(systemd.Activates)
+		return timer || slices.Contains(component.ControlPlanePods(), p.ID().Name)
+	})...)
+}
+
+const unregistered = "the kubelet has not registered the node"
+
+// addAuditFindings warns of each API server whose audit log is no longer written.
+func (v *statusData) addAuditFindings(f *findingList) {
+	for _, h := range v.cluster.CoreHosts() {
+		for _, p := range v.staticPods(h.Name) {
+			if p.LostLog != "" {
+				f.warn(h.Name, p.Name+": "+p.LostLog, `Run "kubewright apply" to restart `+p.Name+
+					". It rotates the log itself, so exclude the file from logrotate and cleanup jobs")
+			}
+		}
+	}
+}

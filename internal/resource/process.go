@@ -1,0 +1,65 @@
+package resource
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Process is a process on the host, identified by its ID. Its methods read /proc. They report nothing about a process
+// that has exited.
+type Process int
+
+// Path returns the path of an entry in the process's directory in /proc.
+func (p Process) Path(entry string) string { return "/proc/" + strconv.Itoa(int(p)) + "/" + entry }
+
+// Suspended reports whether a signal such as SIGSTOP has stopped the process.
+func (p Process) Suspended(env *Env) bool {
+	stat, _ := ReadFile(env, p.Path("stat"))
+	// The state follows the command name, which is in parentheses and may contain any character.
+	return strings.HasPrefix(string(stat)[strings.LastIndex(string(stat), ")")+1:], " T ")
+}
+
+// SuspendedReason is part of a probe's reason if the process that it checks is suspended.
+const SuspendedReason = "is suspended (SIGSTOP or a frozen cgroup)"
+
+// ContainerProcess returns the process with the lowest ID in a running container. The result found is false if the
+// container has no process. All runtimes put the container's ID into the name of its cgroup.
+func ContainerProcess(env *Env, container string) (first Process, found bool) {
+	names, _ := env.Files.List("/proc")
+	for _, name := range names {
+		id, err := strconv.Atoi(name)
+		if err != nil || found && Process(id) > first {
+			continue
+		}
+		cgroups, _ := ReadFile(env, Process(id).Path("cgroup"))
+		// CRI-O runs a monitor for each container, in a cgroup with a similar name.
+		if text := string(cgroups); strings.Contains(text, container) && !strings.Contains(text, "conmon-"+container) {
+			first, found = Process(id), true
+		}
+	}
+	return first, found
+}
+
+// ModifiedSince reports whether a file was written after a process started. It tolerates a clock that was wrong: it
+// ignores a modification in the future, and one before the boot, whose time the kernel corrects with the clock.
+func ModifiedSince(env *Env, path string, started time.Time) bool {
+	i, err := env.Files.Stat(path)
+	if err != nil || !i.ModTime.After(started) || i.ModTime.After(env.Kernel.Now()) {
+		return false
+	}
+	stat, _ := ReadFile(env, "/proc/stat")
+	for line := range strings.Lines(string(stat)) {
+		if text, is := strings.CutPrefix(line, "btime "); is {
+			boot, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+			return i.ModTime.After(time.Unix(boot, 0))
+		}
+	}
+	return true
+}
+
+// TrustStores returns the paths of the host's CA bundle on Debian and on Red Hat systems. A Go program reads the bundle
+// once.
+func TrustStores() []string {
+	return []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"}
+}

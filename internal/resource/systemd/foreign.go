@@ -1,0 +1,116 @@
+package systemd
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// foreignFile is a drop-in or an environment file of a unit that Kubewright did not generate.
+type foreignFile struct {
+	path string
+	// settings holds the lines that are not blank or comments. They may contain secrets.
+	settings []string
+}
+
+// foreignFiles returns the foreign files that contribute settings to a unit. It skips files that it cannot read.
+func foreignFiles(env *resource.Env, unit string) []foreignFile {
+	main := "/etc/systemd/system/" + unit
+	paths, overridden := []string{main}, map[string]bool{}
+	for _, dir := range []string{"/etc", "/run", "/usr/lib"} { // by precedence
+		dir += "/systemd/system/" + unit + ".d"
+		names, _ := env.Files.List(dir)
+		for _, name := range names {
+			if path.Ext(name) == ".conf" && !overridden[name] {
+				overridden[name], paths = true, append(paths, dir+"/"+name)
+			}
+		}
+	}
+	var list []foreignFile
+	for i, units := 0, len(paths); i < len(paths); i++ {
+		content, _ := resource.ReadFile(env, paths[i])
+		f := foreignFile{paths[i], settingsOf(string(content))}
+		for _, line := range f.settings {
+			name, is := strings.CutPrefix(line, "EnvironmentFile=")
+			name = strings.TrimPrefix(name, "-")
+			if is && i < units && path.IsAbs(name) && !slices.Contains(paths, name) {
+				paths = append(paths, name)
+			}
+		}
+		if f.path != main && len(f.settings) > 0 && !generated(f.path, string(content)) {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+func settingsOf(content string) []string {
+	var settings []string
+	for line := range strings.Lines(content) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' && line[0] != ';' {
+			settings = append(settings, line)
+		}
+	}
+	return settings
+}
+
+// generated reports whether Kubewright generates a file.
+func generated(file, content string) bool {
+	return strings.HasPrefix(content, "# Kubewright wrote") || strings.HasPrefix(file, "/etc/kubewright/") ||
+		file == KubeadmDropIn || file == "/var/lib/kubelet/kubeadm-flags.env" || path.Base(file) == MountsDropIn
+}
+
+var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
+
+// The parts of a probe's reason that introduce foreign files.
+const (
+	blamedMark  = " is set in "
+	foreignMark = "; it also reads settings from "
+)
+
+// blame returns a suffix for the reason why a unit fails. It names the foreign file that sets a flag mentioned in the
+// log, or else all foreign files. The result certain is true if the program does not know that flag.
+func blame(files []foreignFile, log []string) (suffix string, certain bool) {
+	for _, line := range slices.Backward(log) {
+		for _, flag := range flagPattern.FindAllString(line, -1) {
+			for _, f := range files {
+				if slices.Contains(flagPattern.FindAllString(strings.Join(f.settings, " "), -1), flag) {
+					return "; " + flag + blamedMark + f.path, strings.Contains(line, "unknown flag: "+flag)
+				}
+			}
+		}
+	}
+	var paths []string
+	for _, f := range files {
+		paths = append(paths, f.path)
+	}
+	if len(paths) == 0 {
+		return "", false
+	}
+	return foreignMark + words.Join(paths, 5), false
+}
+
+// explainFailure returns the decisive lines of a failing unit's log, followed by the foreign files that may cause the
+// failure. The result certain is true if the unit cannot start until the user edits such a file.
+func explainFailure(env *resource.Env, unit string, log []string) (text string, certain bool) {
+	suffix, certain := blame(foreignFiles(env, unit), log)
+	return strings.TrimPrefix(strings.Join(log, " | ")+suffix, "; "), certain
+}
+
+// editAdvice returns the advice for a failure that explainFailure traced to a flag in a foreign file, or else "".
+func editAdvice(unit, why string) string {
+	i := strings.LastIndex(why, blamedMark+"/")
+	if i < 0 {
+		return ""
+	}
+	flag := why[strings.LastIndex(why[:i], " ")+1 : i]
+	if !strings.HasPrefix(flag, "--") {
+		return ""
+	}
+	return "Remove or correct " + flag + " in " + why[i+len(blamedMark):] + " on the host (and in its source, if " +
+		`"files" in the cluster file supplies it), then run "systemctl daemon-reload; systemctl restart ` + unit + `"`
+}

@@ -1,0 +1,61 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Inputs restarts a running service if a file that it reads only at startup was modified after it started. It covers
+// the files that Unit.RestartOn cannot: those of other steps, and those that users maintain on the host, which include
+// the unit's drop-ins and environment files. It must come after the Unit.
+type Inputs struct {
+	Unit  string   `json:"unit"`
+	Files []string `json:"files,omitempty"`
+}
+
+// ID identifies the resource by the unit's name.
+func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name: r.Unit} }
+
+// PlannedOnly marks the restart as one that the plan must show.
+func (Inputs) PlannedOnly() {}
+
+// Observe sets the value "modified" to the files that are newer than the process.
+func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	u, err := env.Systemd.Unit(ctx, r.Unit)
+	if err != nil {
+		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", r.Unit, err)
+	}
+	o := resource.Observed{State: resource.Present}
+	if u.Active != "active" {
+		return o, nil
+	}
+	paths := slices.Clone(r.Files)
+	for _, f := range foreignFiles(env, r.Unit) {
+		paths = append(paths, f.path)
+	}
+	paths = slices.DeleteFunc(paths, func(p string) bool { return !resource.ModifiedSince(env, p, u.Since) })
+	if len(paths) > 0 {
+		o.Values = map[string]string{"modified": words.Join(paths, 5)}
+	}
+	return o, nil
+}
+
+// Diff reports the restart if a file is newer than the process.
+func (r Inputs) Diff(o resource.Observed) []resource.Change {
+	if o.Value("modified") == "" {
+		return nil
+	}
+	return []resource.Change{{What: "restart", Why: o.Value("modified") + " changed after it started", Disturbs: true}}
+}
+
+// Apply restarts the service.
+func (r Inputs) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	if err := env.Systemd.DaemonReload(ctx); err != nil {
+		return err
+	}
+	return env.Systemd.Restart(ctx, r.Unit)
+}
