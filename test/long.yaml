@@ -260,6 +260,10 @@ tests:
   - name: TestControlLoops
     needs: [bundles]
     covers: [internal/inspect/status, internal/resource/kubehealth, internal/client/kube, test/e2e/controlloops_test.go]
+  - name: TestRepairs
+    needs: [bundles]
+    covers: [engine, etcd, endpoint, internal/component/kubelet, internal/resource/systemd, internal/resource/container,
+      test/e2e/repairs_test.go]
 
   # Topologies and networks
   - name: TestEndpoint
