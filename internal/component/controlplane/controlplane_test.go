@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -232,15 +233,20 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// Adding a control plane node or a worker does not change existing control plane nodes.
+// Adding a control plane node or a worker does not change existing control plane nodes. TestGoaway covers the
+// exception: the growth of a single control plane.
 func TestOneMoreHostTouchesNoOther(t *testing.T) {
-	for _, more := range []string{"- {name: w2, address: 10.0.0.22, roles: [worker]}\n",
-		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" +
-			"- {name: cp3, address: 10.0.0.13, roles: [control-plane]}\n"} {
-		before, _ := steps(t, load(t, hosts, ""), facts.Host{})
-		after, _ := steps(t, load(t, hosts+more, ""), facts.Host{})
+	const worker = "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+	planes := func(a, b int) string {
+		const plane = "- {name: cp%d, address: 10.0.0.1%[1]d, roles: [control-plane]}\n"
+		return fmt.Sprintf(plane, a) + fmt.Sprintf(plane, b)
+	}
+	three := hosts + planes(2, 3)
+	for _, c := range []struct{ have, more string }{{hosts, worker}, {three, worker}, {three, planes(4, 5)}} {
+		before, _ := steps(t, load(t, c.have, ""), facts.Host{})
+		after, _ := steps(t, load(t, c.have+c.more, ""), facts.Host{})
 		if a, b := plantest.Render(t, before, nil), plantest.Render(t, after, nil); a != b {
-			t.Errorf("adding %s changes the steps:\n%s", more, strings.Join(resource.DiffLines(a, b), "\n"))
+			t.Errorf("adding %s changes the steps:\n%s", c.more, strings.Join(resource.DiffLines(a, b), "\n"))
 		}
 	}
 }
