@@ -121,6 +121,8 @@ func deliberate() []difference {
 		{kubelet, "permissions", "-rw-r--r--", "-rw-------",
 			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
 		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
+		{kubelet, "shutdownGracePeriod", "", "30s", "Pods terminate gracefully when the host shuts down"},
+		{kubelet, "shutdownGracePeriodCriticalPods", "", "10s", "critical Pods terminate after the others"},
 		{kubelet, "tlsCipherSuites", "", anyValue, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},

@@ -26,6 +26,7 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 		own["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
 	}
 	maps.Copy(own, enforcement(in.Cluster))
+	maps.Copy(own, shutdownDefaults(in.Cluster.Kubelet.Config))
 	// not in common: nodes joined by kubeadm have no cache
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)

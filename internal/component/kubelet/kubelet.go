@@ -187,6 +187,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/instance-config.yaml",
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
+	list = append(list, inhibitDelayFiles(in.Cluster.Kubelet.Config)...)
 	list = append(list, checkpoints(in, h, written[0])...)
 	if f.Kubernetes.Checkpoints.Damaged != "" {
 		list = append(list, checkpoint.Readable{})
