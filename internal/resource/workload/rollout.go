@@ -5,6 +5,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,9 @@ type Rollout struct {
 	// After lists the prerequisites without which the Pods cannot be scheduled. The probe does not wait for the rollout
 	// until the user has installed them.
 	After kubenode.Prerequisites `json:"after,omitzero"`
+	// DuringDrains accepts Pods that cannot be scheduled while an apply has a node cordoned. That node is uncordoned
+	// only after steps that wait for this probe.
+	DuringDrains bool `json:"duringDrains,omitempty"`
 }
 
 // roundTime is the time allowed per batch: the old Pod terminates, and the new Pod starts and runs for minReadySeconds.
@@ -101,7 +105,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	}
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
-	if err == nil && p.After.HoldBack(nodes, pods) {
+	if err == nil && (p.After.HoldBack(nodes, pods) || p.DuringDrains && awaitUncordon(nodes, pods)) {
 		return "", nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {
@@ -221,5 +225,6 @@ func workloadPods(
 	if err != nil {
 		return nil, err
 	}
-	return c.Pods(ctx, u.GetNamespace(), selector.String(), read)
+	pods, err := c.Pods(ctx, u.GetNamespace(), selector.String(), read)
+	return slices.DeleteFunc(pods, stoppedByShutdown), err
 }

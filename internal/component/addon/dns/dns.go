@@ -6,8 +6,11 @@ import (
 	_ "embed"
 	"fmt"
 	"net/netip"
+	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -53,7 +56,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
-	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
+	drains := slices.ContainsFunc(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return transition.Drains(in, h) })
+	for _, r := range rollouts(in.Cluster, in.API) {
+		r.DuringDrains = drains
+		step.Ensures = append(step.Ensures, r)
+	}
 	return []plan.Step{step}, problems
 }
 
