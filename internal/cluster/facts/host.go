@@ -13,6 +13,8 @@ type Host struct {
 	Identity Identity `json:"identity"`
 	// BootID is the kernel's random ID of the current boot (/proc/sys/kernel/random/boot_id).
 	BootID string `json:"bootID"`
+	// Reboot describes whether the host needs a reboot, and the progress of a requested one.
+	Reboot Reboot `json:"reboot,omitzero"`
 	// Hostname is the kernel's host name.
 	Hostname string `json:"hostname"`
 	OS       OS     `json:"os"`

@@ -38,7 +38,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
 	f.Identity = g.identity()
 	f.Inventory = g.inventory()
-	boot, err := owned.BootID(env)
+	boot, err := resource.BootID(env)
 	g.recordError(err)
 	f.BootID = boot
 	f.Hostname, err = env.Kernel.Hostname()
@@ -79,6 +79,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
 	g.network(&f)
+	f.Reboot = g.reboot(f)
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.recordError(err)

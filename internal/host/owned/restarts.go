@@ -12,7 +12,7 @@ type Restarts struct {
 
 // OpenRestarts opens the record.
 func OpenRestarts(env *resource.Env) (Restarts, error) {
-	boot, err := BootID(env)
+	boot, err := resource.BootID(env)
 	return Restarts{NewList(env.Files), boot}, err
 }
 

@@ -29,7 +29,7 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 	defer end()
 	defer context.AfterFunc(s.Context(), end)()
 	env.Interrupted = begins.Done()
-	boot, err := owned.BootID(env)
+	boot, err := resource.BootID(env)
 	if err != nil {
 		return explainError(err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -21,7 +20,7 @@ const observers = 4
 // Observe observes all steps, several at a time.
 func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*protocol.ObserveReply, error) {
 	env := a.env()
-	boot, err := owned.BootID(env)
+	boot, err := resource.BootID(env)
 	if err != nil {
 		return nil, explainError(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kubewright/kubewright/internal/client/agent/protocol"
-	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -90,7 +89,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err != nil {
 		return err
 	}
-	boot, err := owned.BootID(env)
+	boot, err := resource.BootID(env)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -78,12 +79,14 @@ var resourceKinds = kindsOf[resource.Resource](
 	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
 	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{}, kubenode.Leases{},
 	keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{}, keyrotation.PodTokens{},
-	etcdmember.Retired{},
+	etcdmember.Retired{}, etcdmember.Follower{},
+	reboot.Request{}, reboot.Command{}, reboot.Reboot{}, kubenode.BackInService{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
 	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{}, etcdmember.StaleData{},
 )
 
 var probeKinds = kindsOf[resource.Probe](
+	reboot.Booted{}, kubenode.Rejoined{},
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},

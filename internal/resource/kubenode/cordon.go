@@ -14,7 +14,7 @@ import (
 const LeavingAnnotation = "kubewright.dev/leaving"
 
 // Cordon marks a node unschedulable or schedulable, like kubectl cordon and uncordon. It acts on a user's request, so
-// it also removes LeavingAnnotation: a cordon made by Drain becomes the user's.
+// it also removes LeavingAnnotation and RebootingAnnotation: a cordon made by Drain becomes the user's.
 type Cordon struct {
 	kubeapi.API `json:"api"`
 	Node        string `json:"node"`
@@ -24,7 +24,7 @@ type Cordon struct {
 // ID is named after the node.
 func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.Node} }
 
-// Observe records whether the node is "cordoned" and whether it is "leaving" (yes or no). A missing node is Absent.
+// Observe records whether the node is "cordoned", "leaving" and "rebooting" (yes or no). A missing node is Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, node, err := readNode(ctx, env, o.API, o.Node)
 	if o.API.NotCreatedYet(err) || err == nil && node == nil {
@@ -35,7 +35,7 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"cordoned": resource.YesNo(node.Spec.Unschedulable),
-			"leaving": resource.YesNo(isLeaving(node))}}, nil
+			"leaving": resource.YesNo(isLeaving(node)), "rebooting": resource.YesNo(isRebooting(node))}}, nil
 }
 
 // Diff lists the changes to the cordon and the annotation.
@@ -50,6 +50,10 @@ func (o Cordon) Diff(seen resource.Observed) []resource.Change {
 	if seen.Value("leaving") == "yes" {
 		changes = append(changes,
 			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
+	}
+	if seen.Value("rebooting") == "yes" {
+		changes = append(changes,
+			resource.Change{What: "annotation " + RebootingAnnotation, Old: "present", New: "absent"})
 	}
 	return changes
 }
@@ -82,7 +86,8 @@ func cordonToLeave(live *corev1.Node) map[string]any {
 // cordonPatch returns the JSON merge patch that sets or clears the cordon and LeavingAnnotation. A null value removes
 // the field.
 func cordonPatch(live *corev1.Node, cordoned, leaving bool) map[string]any {
-	annotations, spec := map[string]any{LeavingAnnotation: nil}, map[string]any{"unschedulable": nil}
+	annotations := map[string]any{LeavingAnnotation: nil, RebootingAnnotation: nil}
+	spec := map[string]any{"unschedulable": nil}
 	if leaving {
 		annotations[LeavingAnnotation] = "cordoned"
 	}

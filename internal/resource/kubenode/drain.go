@@ -33,6 +33,8 @@ type Drain struct {
 	Dead bool `json:"dead,omitempty"`
 	// Returns is set if the node is to run Pods again in the same run. The cordon alone then counts as a disruption.
 	Returns bool `json:"returns,omitempty"`
+	// Reboot marks the cordon with RebootingAnnotation instead, so that only BackInService removes it.
+	Reboot bool `json:"reboot,omitempty"`
 }
 
 // DrainTime is the default timeout of a drain.
@@ -185,7 +187,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
-	if err := changeNode(ctx, c, node, cordonToLeave); err != nil {
+	if err := changeNode(ctx, c, node, d.cordon); err != nil {
 		return err
 	}
 	if d.Returns {

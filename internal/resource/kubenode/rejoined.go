@@ -1,0 +1,137 @@
+package kubenode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Rejoined checks, on a host that has rebooted, that its node is Ready and its network works. The API keeps showing the
+// state from before the reboot for a while, so the probe compares that state with the host.
+type Rejoined struct {
+	API  kubeapi.API `json:"api"`
+	Node string      `json:"node"`
+	// DaemonSets lists the DaemonSets that must have a ready Pod on the node: "kube-system/kube-proxy". The node's
+	// other network Pods, such as those of the user's own plugin, must be ready too.
+	DaemonSets []string `json:"daemonSets,omitempty"`
+	// Service, if not empty, is the address of a Service that the host must reach through kube-proxy's rules.
+	Service string `json:"service,omitempty"`
+}
+
+// ID is named after the node.
+func (p Rejoined) ID() resource.ID { return resource.ID{Kind: "node-rejoined", Name: p.Node} }
+
+// Escalation implements resource.Remediable.
+func (p Rejoined) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: fmt.Sprintf(`Run "kubectl describe node %s" and "kubewright doctor"`, p.Node)}
+}
+
+// Check uses the kubelet's credentials.
+func (p Rejoined) Check(ctx context.Context, env *resource.Env) (string, error) {
+	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	why, err := p.check(limited, env)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	return why, nil
+}
+
+func (p Rejoined) check(ctx context.Context, env *resource.Env) (string, error) {
+	boot, err := resource.KernelBootID(env)
+	if err != nil {
+		return "", err
+	}
+	c, err := asKubelet(ctx, env, p.API, p.Node)
+	if err != nil {
+		return "", err
+	}
+	node, err := c.Node(ctx, p.Node, kube.Current)
+	if err != nil {
+		return "", err
+	}
+	if node.Status.NodeInfo.BootID != boot {
+		return "the kubelet has not reported since the reboot", nil
+	}
+	if ready, why := nodeReady(node); !ready {
+		return fmt.Sprintf("node %s is not ready: %s", p.Node, why), nil
+	}
+	pods, err := c.PodsOn(ctx, p.Node)
+	if err != nil {
+		return "", err
+	}
+	if why := p.checkPods(ctx, env, pods); why != "" {
+		return why, nil
+	}
+	return p.checkService(ctx), nil
+}
+
+// checkPods returns the reason why a network Pod is missing or not ready. It ignores the Pods that the shutdown
+// terminated, because their controller replaces them.
+func (p Rejoined) checkPods(ctx context.Context, env *resource.Env, pods []*corev1.Pod) string {
+	missing := slices.Clone(p.DaemonSets)
+	for _, pod := range pods {
+		owner := metav1.GetControllerOfNoCopy(pod)
+		if owner == nil || owner.Kind != "DaemonSet" || pod.DeletionTimestamp != nil || isTerminated(pod) {
+			continue
+		}
+		daemonSet := pod.Namespace + "/" + owner.Name
+		if !slices.Contains(p.DaemonSets, daemonSet) && !critical(pod) {
+			continue
+		}
+		if why := notRunning(ctx, env, pod); why != "" {
+			return fmt.Sprintf("Pod %s %s", kube.NameOf(pod), why)
+		}
+		missing = slices.DeleteFunc(missing, func(name string) bool { return name == daemonSet })
+	}
+	if len(missing) > 0 {
+		return fmt.Sprintf("DaemonSet %s has no Pod on the node", missing[0])
+	}
+	return ""
+}
+
+// notRunning returns the reason why a Pod is not ready, or why its containers do not run on this host.
+func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string {
+	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if w := s.State.Waiting; w != nil {
+			return "is not ready: " + resource.WithReason(w.Reason, w.Message)
+		}
+	}
+	if !kube.IsPodReady(pod) {
+		return "is not ready"
+	}
+	for _, s := range pod.Status.ContainerStatuses {
+		_, id, _ := strings.Cut(s.ContainerID, "://")
+		if c, err := env.CRI.Container(ctx, id); err != nil || c.GetState() != cri.ContainerState_CONTAINER_RUNNING {
+			return "has not started since the reboot"
+		}
+	}
+	return ""
+}
+
+// checkService connects to the Service. A host without a default route cannot do that, although its Pods can.
+func (p Rejoined) checkService(ctx context.Context) string {
+	if p.Service == "" {
+		return ""
+	}
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Service)
+	switch {
+	case err == nil:
+		_ = conn.Close() // nothing was sent
+	case !errors.Is(err, syscall.ENETUNREACH):
+		return fmt.Sprintf("Services do not work on the node: %v", err)
+	}
+	return ""
+}
