@@ -34,6 +34,8 @@ type Fleet struct {
 	events  event.Sink
 
 	members map[string]*member
+	// expectsReboots is set by ExpectReboots.
+	expectsReboots bool
 	// relocking is a semaphore that is held while lost locks are reacquired.
 	relocking chan struct{}
 
@@ -200,7 +202,7 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 	if err != nil {
 		if ctx.Err() == nil {
 			m.dead = !m.everConnected
-			if !m.failureReported {
+			if !m.failureReported && !f.expectsReboots {
 				m.failureReported = true
 				f.Event(event.Event{Kind: event.HostFailed, Host: m.host.Name, Error: err.Error()})
 			}

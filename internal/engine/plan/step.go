@@ -67,6 +67,10 @@ type Step struct {
 	About string
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
+	// Reboot is set if the step's changes reboot its host, so that its connection is expected to drop.
+	Reboot *Reboot
+	// ShowsOutput marks a step whose progress messages are the output of a user's command. Each line becomes a note.
+	ShowsOutput bool
 	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
 	Reset bool
 	// WithData, with Reset, also deletes etcd data that was not released, and resets the host whatever was observed on
@@ -78,6 +82,14 @@ type Step struct {
 	// Unavailable marks a step whose resources could not be computed, for a reason that a blocking finding reports.
 	// The step fails although it has no changes.
 	Unavailable bool
+}
+
+// Reboot describes how a step waits for its host to reboot.
+type Reboot struct {
+	// Booted passes once the host has booted again. It returns an error if no reboot is under way.
+	Booted resource.Probe
+	// Timeout limits the wait for Booted.
+	Timeout time.Duration
 }
 
 // Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.

@@ -114,6 +114,10 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 		if err := h.Remove(ctx, removals, progress); err != nil {
 			return err
 		}
+	case changes && n.Reboot != nil:
+		if h, err = e.reboot(ctx, h, n); err != nil {
+			return err
+		}
 	case changes:
 		if err := h.Apply(ctx, n.change.Planned(), progress); err != nil {
 			return err
@@ -132,6 +136,10 @@ func (e *execution) progress(n *node) func(agent.Progress) {
 			begun[p.Resource] = time.Now()
 			v.Kind = event.ResourceStarted
 		case agent.At:
+			if n.ShowsOutput {
+				e.showOutput(n, p.Message)
+				return
+			}
 			v.Kind = event.ResourceProgress
 		case agent.End:
 			if !p.Changed {

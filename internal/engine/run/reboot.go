@@ -1,0 +1,71 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// bootPause is the time between attempts to reach a host that reboots.
+const bootPause = time.Second
+
+// reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
+// applies the step a second time by itself, because the outage checks would be out of date by then.
+func (e *execution) reboot(ctx context.Context, h Host, n *node) (Host, error) {
+	err := h.Apply(ctx, n.Step, e.progress(n))
+	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
+	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
+		return nil, err
+	}
+	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
+		Message: fmt.Sprintf("the host is rebooting (time limit %s)", n.Reboot.Timeout)})
+	for deadline := time.Now().Add(n.Reboot.Timeout); e.pause(ctx, bootPause); {
+		h, why, err := e.checkBooted(n)
+		switch {
+		case e.connecting.Err() != nil:
+			return nil, errInterrupted
+		case err != nil || why == "":
+			return h, err
+		case time.Now().After(deadline):
+			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %s", n.Reboot.Timeout, why)
+		}
+	}
+	return nil, errInterrupted
+}
+
+// checkBooted returns the host of a step, or the reason why it is not back yet. An error means that waiting will not
+// help.
+func (e *execution) checkBooted(n *node) (h Host, why string, err error) {
+	h, err = e.o.Host(e.connecting, n.Host)
+	if _, busy := errors.AsType[*BusyError](err); busy {
+		return nil, "", err
+	}
+	if err != nil {
+		return nil, err.Error(), nil
+	}
+	unhealthy, err := h.Check(e.connecting, []resource.Probe{n.Reboot.Booted})
+	if err != nil && unhealthy == nil { // the call failed, not the probe
+		return nil, err.Error(), nil
+	}
+	return h, unhealthy[n.Reboot.Booted.ID().String()], err
+}
+
+// showOutput emits a note for each line of a command's output.
+func (e *execution) showOutput(n *node, output string) {
+	for line := range strings.SplitSeq(output, "\n") {
+		line = strings.Map(func(r rune) rune {
+			if unicode.IsControl(r) {
+				return ' '
+			}
+			return r
+		}, line)
+e.event(event.Event{Kind: event.Note, Host: n.Host, Step: n.Name, Message: "| " + line})
+	}
+}
