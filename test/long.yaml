@@ -253,6 +253,10 @@ tests:
     needs: [older]
     covers: [engine, nodes, network, internal/client/kube, internal/resource/kubeapi, internal/resource/workload,
       internal/cluster/upgrade, test/e2e/apitrouble_test.go]
+  - name: TestReboot
+    needs: [bundles]
+    covers: [engine, nodes, etcd, endpoint, internal/resource/reboot, test/e2e/reboot_test.go, test/e2e/load_test.go]
+    realTimes: true
   - name: TestNodeTrouble
     needs: [bundles]
     covers: [engine, nodes, network, test/e2e/sequence_test.go, test/e2e/podnetwork_test.go,

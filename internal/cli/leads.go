@@ -24,6 +24,8 @@ func commandHint(parent, typed string) string {
 		return `"kubewright validate" checks the cluster file; with --print it shows defaults.`
 	case "scale", "join", "node join", "node create":
 		return `"kubewright node add NAME ADDRESS" adds a host, and "kubewright apply" joins it.`
+	case "reboot", "restart", "node restart":
+		return `"kubewright node reboot NAME" drains and reboots a host.`
 	case "node delete":
 		return `"kubewright node remove NAME" removes a host.`
 	case "snapshot", "etcd snapshot", "etcd snapshot-save", "etcd backup", "backup create", "backup save":

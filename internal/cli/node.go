@@ -14,7 +14,7 @@ func newNode(deps dependencies) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Add, remove, replace, list and drain nodes",
+		Short: "Add, remove, replace, list, drain and reboot nodes",
 		Long: `"add", "remove" and "replace" edit the cluster file (default cluster.yaml) and show the diff. With
 --apply, they also apply the change.
 
@@ -30,7 +30,7 @@ kubeconfig.
 	c.PersistentFlags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.AddCommand(newNodeAdd(deps, &file), newNodeRemove(deps, &file), newNodeReplace(deps, &file),
 		newNodeCordon(deps, &file, true), newNodeCordon(deps, &file, false),
-		newNodeDrain(deps, &file), newNodeList(deps, &file))
+		newNodeDrain(deps, &file), newNodeReboot(deps, &file), newNodeList(deps, &file))
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -43,6 +44,7 @@ type clusterSession struct {
 	saved    plan.Saved // metadata to store with a saved plan
 	view     ui.View
 	runID    string
+	dialer   *ssh.Dialer
 
 	events event.Sink
 	close  []func()
@@ -174,7 +176,7 @@ func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) 
 	if err != nil {
 		return nil, err
 	}
-	w.close = append(w.close, dialer.Close)
+	w.dialer, w.close = dialer, append(w.close, dialer.Close)
 	if f.deps.connect != nil {
 		return f.deps.connect, nil
 	}
@@ -194,14 +196,22 @@ func lockHolder(runID, doing string) agent.Holder {
 	return h
 }
 
+// checkHostName returns a usage error if a host is not in the cluster file.
+func (w *clusterSession) checkHostName(host string) error {
+	if w.cluster.Host(host) != nil {
+		return nil
+	}
+	var names []string
+	for _, h := range w.cluster.Hosts {
+		names = append(names, h.Name)
+	}
+	return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
+}
+
 // limit restricts the session to one host and, optionally, the control plane nodes.
 func (w *clusterSession) limit(host string, planes bool) error {
-	if w.cluster.Host(host) == nil {
-		var names []string
-		for _, h := range w.cluster.Hosts {
-			names = append(names, h.Name)
-		}
-		return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
+	if err := w.checkHostName(host); err != nil {
+		return err
 	}
 	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
 		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))

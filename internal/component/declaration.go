@@ -40,6 +40,10 @@ type Component struct {
 	// since they were created.
 	Links, Tables, Chains []string
 
+	// Outages returns the replicas of the component's services that stop when a host reboots. Context has only Cluster
+	// and Hosts.
+	Outages func(Context, v1alpha1.Host) []plan.Outage
+
 	// The remaining fields are used by "kubewright status", which runs without a software bundle.
 
 	// Probes returns the component's health checks for a host, most basic first. The first failure is reported as a
@@ -75,6 +79,11 @@ func (l List) Ports(c Context, h v1alpha1.Host) []Port {
 // Withheld returns the goals (states that steps wait for) that cannot be reached while the given host is unreachable.
 func (l List) Withheld(c Context, h v1alpha1.Host) []plan.Goal {
 	return collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
+}
+
+// Outages returns the service replicas that stop when a host reboots.
+func (l List) Outages(c Context, h v1alpha1.Host) []plan.Outage {
+	return collect(l, c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Outage { return one.Outages })
 }
 
 // Packages returns the packages that all components need on a host.

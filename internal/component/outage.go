@@ -25,9 +25,17 @@ const UnhealthyPodAdvice = "Check the services that it depends on (etcd, other m
 // APIServerOutage describes a stop of the API server on a host. If the cluster has other API servers, the stop is
 // allowed only while one of them is ready.
 func APIServerOutage(c *cluster.Cluster, host string) plan.Outage {
-	o := plan.Outage{Service: "kube-apiserver", Instance: plan.Instance{Name: host}}
-	for _, h := range c.With(v1alpha1.ControlPlane) {
-		instance := plan.Instance{Name: h.Name, Host: h.Name, Probe: APIServerReady(c, h)}
+	return ReplicaOutage("kube-apiserver", c.With(v1alpha1.ControlPlane), host,
+		func(h v1alpha1.Host) resource.Probe { return APIServerReady(c, h) })
+}
+
+// ReplicaOutage describes a stop of a service on one of the hosts that run it. If other hosts run it too, the stop is
+// allowed only while one of them passes its probe.
+func ReplicaOutage(service string, hosts []v1alpha1.Host, host string,
+	probe func(v1alpha1.Host) resource.Probe) plan.Outage {
+	o := plan.Outage{Service: service, Instance: plan.Instance{Name: host}}
+	for _, h := range hosts {
+		instance := plan.Instance{Name: h.Name, Host: h.Name, Probe: probe(h)}
 		if h.Name == host {
 			o.Instance = instance
 		} else {

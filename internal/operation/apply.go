@@ -73,7 +73,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
-		ofInventory, ofFiles, v.Preflight)
+		ofInventory, ofFiles, v.Preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
 	for i, g := range r.Groups {
 		if whole.Urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
 			r.Groups[i].StopAfter = g.AtOnce + 1

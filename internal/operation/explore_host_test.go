@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -217,7 +218,13 @@ func (a *action) apply(r resource.Resource) error {
 		}
 	case credential.NoCAKey:
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
+	case reboot.Request, reboot.Command, reboot.Reboot, kubenode.BackInService:
+		a.applyToReboot(r)
 	case kubenode.Drain:
+		if node := a.machines[r.Node]; r.Reboot {
+			a.checkOneAtATime(r.Node)
+			node.rebootCordon = !node.cordoned
+		}
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}

@@ -91,6 +91,7 @@ type machine struct {
 	// forced reports whether a member's manifest has --force-new-cluster, and cordoned whether the user's cordon is
 	// recorded.
 	forced, cordoned, hasBackup, wasReset bool
+	rebootState
 }
 
 func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
@@ -253,7 +254,7 @@ func (w *clusterModel) heal() {
 }
 
 func (w *clusterModel) lost(host string) bool {
-	return w.machines[host].gone || w.hasFault(hostIsLost, host, "")
+	return w.machines[host].gone || w.machines[host].booting() || w.hasFault(hostIsLost, host, "")
 }
 
 // running reports whether the process of a service is running.

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -114,6 +115,9 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return o, m.restoredBy != r.Restore
 	case workload.RolloutUnseen:
 		return w.observeNode(r.Of.API, present("seen", "yes"), !w.restored.statusReset[r.ID()])
+	case reboot.Request, reboot.Command, reboot.Reboot, kubenode.BackInService, etcdmember.Follower:
+		o := w.observeReboot(m, r)
+		return o, o.State == resource.Unknown || o.Blocked != "" || len(r.Diff(o)) > 0
 	case kubenode.Cordon:
 		cordoned := w.machines[r.Node].cordoned
 		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)
@@ -226,6 +230,10 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 		return w.ready(p.URLs[0], etcdOfClient(p.Client))
 	case kubenode.Ready:
 		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, systemd.KubeletUnit)
+	case reboot.Booted:
+		return w.machines[host].facts.BootID != p.BootID
+	case kubenode.Rejoined:
+		return w.apiReady() && w.ready(host, systemd.KubeletUnit)
 	case kubenode.CriticalPodsRun:
 		return w.apiReady() && w.ready(p.Node, systemd.KubeletUnit)
 	case workload.Rollout:

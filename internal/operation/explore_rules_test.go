@@ -40,7 +40,7 @@ func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
 // checkStop enforces that a ready service stops only if its quorum survives, and on one host at a time.
 func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	host := step.Host
-	if !w.round.applies() || !w.ready(host, service) {
+	if !w.round.applies() && !w.round.reboots() || !w.ready(host, service) {
 		return
 	}
 	if !w.round.repairs[step] {

@@ -38,6 +38,12 @@ func (r round) applies() bool {
 	return is
 }
 
+// reboots reports whether the round reboots hosts, which must keep the cluster available too.
+func (r round) reboots() bool {
+	_, is := r.op.(Reboot)
+	return is
+}
+
 // modelledOperation reduces the rounds of an operation, and of those that follow it, to what the model supports.
 type modelledOperation struct {
 	engine.Operation
@@ -193,7 +199,8 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	}
 	if needs.Nodes {
 		for _, name := range w.nodes() {
-			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name})
+			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name,
+				Cordoned: w.machines[name] != nil && (w.machines[name].cordoned || w.machines[name].rebootCordon)})
 		}
 	}
 	return v

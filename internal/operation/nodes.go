@@ -48,12 +48,10 @@ func (Node) Needs() engine.Needs { return engine.Needs{} }
 
 // Next returns one step on a control plane whose API server is ready.
 func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
-	ready := engine.ReadyControlPlanes(v.Cluster, v.Hosts)
-	if len(ready) == 0 {
-		return engine.Round{}, &kube.UnreachableError{Reasons: engine.NotReadyReasons(v.Cluster, v.Hosts, v.Missing)}
+	host, api, err := readyAPI(v)
+	if err != nil {
+		return engine.Round{}, err
 	}
-	host := ready[0].Name
-	api := kubeapi.API{Servers: v.Cluster.APIServers(host)}
 	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
 		Resources: []resource.Resource{kubenode.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
@@ -65,6 +63,15 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 		step.Name = "cordon " + n.node
 	}
 	return engine.Round{Steps: []plan.Step{step}}, nil
+}
+
+// readyAPI returns a control plane whose API server is ready, and how it connects to the API.
+func readyAPI(v engine.Snapshot) (string, kubeapi.API, error) {
+	ready := engine.ReadyControlPlanes(v.Cluster, v.Hosts)
+	if len(ready) == 0 {
+		return "", kubeapi.API{}, &kube.UnreachableError{Reasons: engine.NotReadyReasons(v.Cluster, v.Hosts, v.Missing)}
+	}
+	return ready[0].Name, kubeapi.API{Servers: v.Cluster.APIServers(ready[0].Name)}, nil
 }
 
 // Run takes the host locks and runs the operation. It first calls the ask callback to confirm the plan, which shows

@@ -545,9 +545,15 @@ func (w *writer) more(t *testing.T, n int) {
 // queriesService starts a client that queries the Service through a node, with a new connection for each request.
 func (o operator) queriesService(t testing.TB, by string) *client {
 	t.Helper()
-	at := "http://" + net.JoinHostPort(o.address(t, by), "30080") + "/hostname"
+	address := o.address(t, by)
+	return queriesServiceAt(t, func() string { return address })
+}
+
+// queriesServiceAt is like queriesService, but calls node for the address of each request.
+func queriesServiceAt(t testing.TB, node func() string) *client {
 	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	c := &client{do: func(ctx context.Context, _ int) error {
+		at := "http://" + net.JoinHostPort(node(), "30080") + "/hostname"
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, at, nil)
 		if err != nil {
 			return err

@@ -18,6 +18,7 @@ func Component() component.Component {
 		Ports:     ports,
 		Probes:    probes,
 		Withholds: withholds,
+		Outages: outages,
 		Images: component.On(func(_ *cluster.Cluster, h v1alpha1.Host) bool {
 			return slices.Contains(h.Roles, v1alpha1.ControlPlane)
 		}, component.ControlPlanePods()...),
@@ -35,6 +36,13 @@ func withholds(in component.Context, h v1alpha1.Host) []plan.Goal {
 		goals = append(goals, component.Repointed)
 	}
 	return goals
+}
+
+func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
+	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		return nil
+	}
+	return []plan.Outage{component.APIServerOutage(in.Cluster, h.Name)}
 }
 
 func ports(in component.Context, h v1alpha1.Host) []component.Port {

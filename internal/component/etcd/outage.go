@@ -7,7 +7,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -17,6 +19,22 @@ import (
 func (in Input) outages(host string) []plan.Outage {
 	asker, listed := changeHost(MembershipInput{Cluster: in.Cluster, Etcd: in.Etcd, Hosts: in.Hosts})
 	return outageAmong(in.Etcd, instances(in.Etcd, asker, listed), host)
+}
+
+// hostOutages describes a stop of all members on a host.
+func hostOutages(c component.Context, h v1alpha1.Host) (outages []plan.Outage) {
+	for _, e := range clustersOn(c.Cluster, h) {
+		outages = append(outages, Input{Context: c, Etcd: e}.outages(h.Name)...)
+	}
+	return outages
+}
+
+// Followers returns the resources that transfer leadership away from the members on a host.
+func Followers(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Resource) {
+	for _, e := range clustersOn(c, h) {
+		list = append(list, etcdmember.Follower{URL: e.LocalURL(h), Client: client(e)})
+	}
+	return list
 }
 
 // moveOutages describes a change of a member's peer URL. Membership changes run in sequence, so the voters at that

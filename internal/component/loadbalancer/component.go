@@ -7,7 +7,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Component returns the component for the API endpoint.
@@ -18,6 +20,22 @@ func Component() component.Component {
 		Ports:    ports,
 		Packages: packages,
 		Probes:   probes,
+		Outages:  outages,
+	}
+}
+
+// outages describes the loss of a host that can hold the virtual IP. Another host takes the address over only if its
+// keepalived runs.
+func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
+	if !in.Cluster.HoldsVIP(h) {
+		return nil
+	}
+	holders := in.Cluster.VRRPHosts()
+	return []plan.Outage{
+		component.ReplicaOutage("keepalived", holders, h.Name,
+			func(v1alpha1.Host) resource.Probe { return systemd.UnitActive{Name: AddressUnit} }),
+		component.ReplicaOutage("HAProxy", holders, h.Name,
+			func(v1alpha1.Host) resource.Probe { return systemd.UnitActive{Name: Unit} }),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -14,7 +15,16 @@ import (
 
 // Component returns the component for the cluster's own registry.
 func Component() component.Component {
-	return component.Component{Name: "image registry", Steps: Steps, Ports: ports, Probes: probes}
+	return component.Component{Name: "image registry", Steps: Steps, Ports: ports, Probes: probes, Outages: outages}
+}
+
+func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
+	if !cluster.IsRegistry(h) {
+		return nil
+	}
+	c := in.Cluster
+	return []plan.Outage{component.ReplicaOutage("the registry", c.With(v1alpha1.RegistryRole), h.Name,
+		func(h v1alpha1.Host) resource.Probe { return httpsProbe(c, h, "registry", registry.ReadyPath) })}
 }
 
 func ports(in component.Context, h v1alpha1.Host) []component.Port {

@@ -53,6 +53,7 @@ func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
 	v.addProbeFindings(f)
 	v.addAuditFindings(f)
 	s = v.addPrerequisiteFindings(f, s)
+	f.problems(preflight.UnfinishedReboot(v.cluster, v.hosts))
 	v.addNodeFindings(f, s)
 	v.addEndpointFindings(f, s)
 	v.addSchedulableFinding(f)

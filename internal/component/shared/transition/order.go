@@ -36,15 +36,20 @@ func steady(c component.Context, h v1alpha1.Host) bool {
 // The node is not drained if its Pods could not move to another node, or if its static Pods cannot be updated until the
 // kubelet has restarted.
 func Drains(c component.Context, h v1alpha1.Host) bool {
-	takes := func(other v1alpha1.Host) bool { // whether Pods on h tolerate the other node's taints
-		return other.Name != h.Name && !slices.ContainsFunc(cluster.TaintsOf(other), func(t v1alpha1.Taint) bool {
-			return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
-		})
-	}
 	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.RunsStaticPods(h)
 	changes := ChangesRuntimeLast(c, h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 	return (Outdated(c, h) || changes || DropsCheckpointsLast(c, h)) && (!staticPods || ManagesPods(c, h)) &&
-		slices.ContainsFunc(c.Cluster.Nodes(), takes)
+		PodsCanMove(c.Cluster, h)
+}
+
+// PodsCanMove reports whether the cluster has another node whose taints the Pods on a node tolerate.
+func PodsCanMove(c *cluster.Cluster, h v1alpha1.Host) bool {
+	return slices.ContainsFunc(c.Hosts, func(other v1alpha1.Host) bool {
+		return other.Name != h.Name && c.IsNode(other) &&
+			!slices.ContainsFunc(cluster.TaintsOf(other), func(t v1alpha1.Taint) bool {
+				return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
+			})
+	})
 }
 
 // Settled returns the goals that a host waits for before it is drained or its static Pods restart. They ensure that no

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// maxRebootCommand is the size limit of --run, in bytes.
+const maxRebootCommand = 64 << 10
+
+// rebootFlags holds the flags of "node reboot".
+type rebootFlags struct {
+	clusterFlags
+	all, needed, cancel, yes bool
+	command                  string
+	timeout                  time.Duration
+}
+
+func newNodeReboot(deps dependencies, file *string) *cobra.Command {
+	f := &rebootFlags{clusterFlags: clusterFlags{deps: deps}}
+	c := &cobra.Command{
+		Use:   "reboot [NAME...]",
+		Short: "Drain and reboot hosts, one after another",
+		Long: `Reboots the named hosts, the hosts whose OS updates need it (--needed), or all hosts (--all).
+Each host is drained, runs the command from --run, hands over etcd's leadership and the virtual IP, and reboots. It
+is uncordoned when it is healthy again, unless you had cordoned it.
+
+etcd hosts go first, then control planes, load balancers and registries, one at a time, and only while enough of the
+others are healthy. Workers go last: the first one alone, then 10% at a time. The plan warns if a reboot causes an
+outage, as with a single control plane.
+
+If a command fails or a host does not come back, no further host is started, and the node stays cordoned. After a
+failure or an interrupt, run the same command again: it resumes, and reboots no host twice. To give up instead, use
+--cancel.
+
+The command from --run runs as root in /bin/sh, without input. It keeps running if the connection is lost, and must
+not reboot the host itself.
+
+The workstation itself, and hosts that are the SSH jump host of other hosts, are refused.`,
+		Example: "  kubewright node reboot worker07\n  kubewright node reboot --needed\n" +
+			"  kubewright node reboot --all --run 'apt-get update && apt-get -y upgrade'\n" +
+			"  kubewright node reboot --cancel",
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.validate(args, c.Flags().Changed("run")); err != nil {
+				return err
+			}
+			in, err := readInput(c, []string{*file}, false)
+			if err != nil {
+				return err
+			}
+			if !f.yes {
+				if err := requireInteractive(c, f.output); err != nil {
+					return err
+				}
+			}
+			doing, do := "reboot hosts of", f.reboot
+			if f.cancel {
+				doing, do = "cancel the reboot of", f.cancelReboot
+			}
+			w, err := f.open(c, in, doing)
+			if err != nil {
+				return err
+			}
+			defer w.Close()
+			result, err := do(c, w, args)
+			w.end(err)
+			w.Close()
+			if err == nil && f.output == "text" {
+				fmt.Fprintln(c.OutOrStdout(), result)
+			}
+			return err
+		},
+	}
+	f.addOutput(c, "o")
+	f.addHosts(c)
+	f.addLockTimeout(c)
+	c.Flags().BoolVar(&f.all, "all", false, "reboot all hosts")
+	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose installed OS updates require it")
+	c.Flags().BoolVar(&f.cancel, "cancel", false, "give up an unfinished reboot, and uncordon its nodes")
+	c.Flags().StringVar(&f.command, "run", "", "shell command to run on each host before its reboot; at most 64 KiB")
+	c.Flags().DurationVar(&f.timeout, "timeout", operation.RebootTime,
+		"time limit for each of a host's drain, command, boot and return to health; at least 1s")
+	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
+	return c
+}
+
+// validate checks the combination of flags and names. The argument hasRun reports whether --run was given.
+func (f *rebootFlags) validate(names []string, hasRun bool) error {
+	selections := 0
+	for _, given := range []bool{len(names) > 0, f.needed, f.all, f.cancel} {
+		if given {
+			selections++
+		}
+	}
+	switch {
+	case selections != 1:
+		return cmdline.Usagef("expected exactly one of: host names, --needed, --all, --cancel")
+	case f.cancel && hasRun:
+		return cmdline.Usagef("--run cannot be combined with --cancel")
+	case hasRun && f.command == "": // probably an unset shell variable
+		return cmdline.Usagef("--run: the command is empty")
+	case len(f.command) > maxRebootCommand:
+		return cmdline.Usagef("--run: the command is longer than 64 KiB; put it into a script on the hosts")
+	case f.timeout < time.Second:
+		return cmdline.Usagef("--timeout %s: expected at least 1s", f.timeout)
+	}
+	return nil
+}
+
+// reboot runs the reboot, and returns the message about its success.
+func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string) (string, error) {
+	start := time.Now()
+	r := operation.Reboot{ID: w.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command, Timeout: f.timeout}
+	if f.all {
+		r.Scope = facts.RebootAll
+	} else if f.needed {
+		r.Scope = facts.RebootNeeded
+	}
+	for _, name := range names {
+		if err := w.checkHostName(name); err != nil {
+			return "", err
+		}
+	}
+	r.Indispensable = w.indispensableHosts(c.Context())
+	hosts, err := r.Run(c.Context(), w.Session, f.confirm(c, w, "Reboot these hosts?"))
+	if len(hosts) == 0 {
+		return "No host was rebooted, because none needs it.", err
+	}
+	return fmt.Sprintf("\nThe reboot of %s is complete; this run took %s. For timings, run: kubewright runs show %s",
+		words.Join(hosts, maxNames), ui.Seconds(time.Since(start)), w.runID), err
+}
+
+// cancelReboot gives up an unfinished reboot, and returns the message about its success.
+func (f *rebootFlags) cancelReboot(c *cobra.Command, w *clusterSession, _ []string) (string, error) {
+	result, confirm := "The reboot is canceled.", f.confirm(c, w, "Cancel the reboot?")
+	err := operation.CancelReboot{}.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+		if p.Empty() {
+			result = "No reboot is unfinished."
+		}
+		return confirm(p)
+	})
+	return result, err
+}
+
+// confirm returns the callback that shows a plan and asks the question.
+func (f *rebootFlags) confirm(c *cobra.Command, w *clusterSession, question string) func(*plan.Plan) error {
+	return func(p *plan.Plan) error {
+		if p.Empty() || f.output == "json" { // no plan is printed, but outages and skipped hosts must be
+			for _, q := range p.Problems {
+				w.event(event.Event{Kind: event.Note, Message: q.String()})
+			}
+			return nil
+		}
+		w.view.Pause()
+		defer w.view.Resume()
+		if err := report.Plan(c.OutOrStdout(), p, false); err != nil || f.yes {
+			return err
+		}
+		return ask(c, question, engine.ErrDeclined)
+	}
+}

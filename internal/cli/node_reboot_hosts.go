@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
+)
+
+// indispensableHosts returns the hosts that this command cannot do without, and the reason for each.
+func (w *clusterSession) indispensableHosts(ctx context.Context) map[string]string {
+	paths, resolved := map[string][]ssh.Endpoint{}, map[string][]netip.Addr{}
+	for _, h := range w.cluster.Hosts {
+		path, err := w.dialer.Path(ctx, fleet.SSHTarget(h))
+		if err != nil {
+			continue // the host is unreachable for the same reason
+		}
+		paths[h.Name] = path
+		for _, jump := range path[1:] {
+			if _, known := resolved[jump.Host]; !known {
+				// A name that only an earlier jump host can resolve is compared as text.
+				resolved[jump.Host], _ = net.DefaultResolver.LookupNetIP(ctx, "ip", jump.Host)
+			}
+		}
+	}
+	hosts, _ := w.FileHosts()
+	reasons := jumpHosts(paths, resolved, hosts)
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a host
+	hostname, _ := os.Hostname()
+	for name, f := range hosts {
+		if isWorkstation(f, strings.TrimSpace(string(boot)), hostname) {
+			reasons[name] = "is the computer that runs this command"
+		}
+	}
+	return reasons
+}
+
+// isWorkstation reports whether the computer with the given kernel boot ID and host name stops when a host reboots. A
+// host that is a container may share its kernel with the workstation.
+func isWorkstation(f facts.Host, bootID, hostname string) bool {
+	return bootID != "" && strings.HasPrefix(f.BootID, bootID) && (!f.Container || f.Hostname == hostname)
+}
+
+// jumpHosts returns a reason for each host through which another host is reached. The arguments are the SSH path to
+// each host, the addresses of the jump hosts by name, and the facts of the reachable hosts.
+func jumpHosts(paths map[string][]ssh.Endpoint, resolved map[string][]netip.Addr,
+	hosts map[string]facts.Host) map[string]string {
+	behind := map[ssh.Endpoint][]string{}
+	for name, path := range paths {
+		for _, jump := range path[1:] {
+			behind[jump] = append(behind[jump], name)
+		}
+	}
+	reasons := map[string]string{}
+	for jump, names := range behind {
+		slices.Sort(names)
+		for name, path := range paths {
+			hasAddress := slices.ContainsFunc(resolved[jump.Host], func(a netip.Addr) bool {
+				return slices.Contains(hosts[name].Addresses, a.Unmap())
+			})
+			if path[0] != jump && !hasAddress {
+				continue
+			}
+			if i := slices.IndexFunc(names, func(other string) bool { return other != name }); i >= 0 {
+				reasons[name] = "is the SSH jump host of " + names[i]
+			}
+		}
+	}
+	return reasons
+}

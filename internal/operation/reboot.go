@@ -1,0 +1,132 @@
+package operation
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Reboot reboots hosts without interrupting the cluster. Before its first change, it stores the request, with each
+// host's boot ID, on the control plane and etcd hosts. While that record exists, the same command resumes the request.
+type Reboot struct {
+	// ID identifies a new request. IDs must sort by time.
+	ID    string
+	Scope facts.RebootScope
+	// Hosts names the hosts for the scope facts.RebootNamed. They must be in the cluster file.
+	Hosts []string
+	// Command, if not empty, runs on each host between its drain and its reboot.
+	Command string
+	// Timeout limits each wait for a host: the drain, the command, the boot, and the return to health.
+	Timeout time.Duration
+	// Indispensable holds, by host, the reason why the command itself cannot work while that host is down.
+	Indispensable map[string]string
+}
+
+// RebootTime is the default of Reboot.Timeout. Some servers need more than 15 minutes to boot.
+const RebootTime = 30 * time.Minute
+
+// Needs implements Operation.
+func (Reboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
+
+// Next returns the steps of all hosts that have not finished. The request stays on record; see closeReboot.
+func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
+	for _, f := range slices.Concat(v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
+		if f.Blocks {
+			return engine.Round{}, fmt.Errorf("no host was rebooted: %s", f)
+		}
+	}
+	request, findings, err := r.request(v)
+	if err == nil {
+		err = r.checkHosts(v, request)
+	}
+	if err != nil {
+		return engine.Round{}, fmt.Errorf("no host was rebooted: %w", err)
+	}
+	if len(request.Hosts) == 0 {
+		return engine.Round{Findings: findings}, nil
+	}
+	p, err := newRebootPlanner(r, v, request)
+	if err != nil {
+		return engine.Round{}, err
+	}
+	round := p.round()
+	round.Findings, round.Then, round.Explain = append(findings, round.Findings...), settleReboot{}, explainReboot
+	return round, nil
+}
+
+// explainReboot adds the consequences of a failure, and the ways to go on.
+func explainReboot(err error) error {
+	return fmt.Errorf("%w\nThe reboot is unfinished, and nodes that it drained stay cordoned. Fix the cause, then run "+
+		"the same command again: it reboots no host twice. To give up instead, run \"kubewright node reboot --cancel\"",
+		err)
+}
+
+// resumes reports whether the command is the one that made a request. The user may have corrected Command.
+func (r Reboot) resumes(request *facts.RebootRequest) bool {
+	named := slices.Compact(slices.Sorted(slices.Values(r.Hosts)))
+	return request.Scope == r.Scope && request.Runs == (r.Command != "") &&
+		(r.Scope != facts.RebootNamed || slices.Equal(named, slices.Sorted(maps.Keys(request.Hosts))))
+}
+
+// request returns the unfinished request or a new one, and notes about it.
+func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding, error) {
+	if pending := preflight.PendingReboot(v.Cluster, v.Hosts); pending != nil {
+		if !r.resumes(pending) || len(pending.Hosts) == 0 {
+			return nil, nil, errors.New(preflight.UnfinishedReboot(v.Cluster, v.Hosts)[0].String())
+		}
+		return pending, []plan.Finding{{Message: "this resumes an unfinished reboot",
+			Remedy: "Hosts that have rebooted since it began are not rebooted again"}}, nil
+	}
+	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{}}
+	var notes []plan.Finding
+	for _, h := range v.Cluster.Hosts {
+		f, answered := v.Hosts[h.Name]
+		switch {
+		case r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
+		case r.Scope == facts.RebootNeeded && !answered:
+			notes = append(notes, plan.Finding{Host: h.Name, Careful: true,
+				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
+		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed:
+		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
+			return nil, nil, fmt.Errorf("%s is not part of the cluster yet. Run \"kubewright apply\" first", h.Name)
+		case answered && f.Identity.Cluster == "":
+			notes = append(notes, plan.Finding{Host: h.Name, Careful: true,
+				Message: "the host is not rebooted, because it is not part of the cluster yet"})
+		default:
+			request.Hosts[h.Name] = f.BootID
+		}
+	}
+	return request, notes, nil
+}
+
+// checkHosts returns an error if a host of the request cannot be rebooted. An unreachable host stops the whole request,
+// because it may be one that did not survive its reboot.
+func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) error {
+	var problems []string
+	for _, name := range slices.Sorted(maps.Keys(request.Hosts)) {
+		switch f, answered := v.Hosts[name]; {
+		case !answered:
+			problems = append(problems, fmt.Sprintf("%s is unreachable: %s. Bring it back, or remove it from the "+
+				"cluster file", name, strings.TrimPrefix(v.Missing[name], name+": ")))
+		case f.Reboot.UnderWay:
+			problems = append(problems, name+" is still shutting down. Run the command again when it has booted")
+		case r.Indispensable[name] != "" && !request.Rebooted(name, f):
+			problems = append(problems, fmt.Sprintf("%[1]s %[2]s, so the command could not finish. Name the other "+
+				"hosts instead, and reboot %[1]s yourself, between \"kubewright node drain %[1]s\" and \"kubewright "+
+				"node uncordon %[1]s\" if it is a node", name, r.Indispensable[name]))
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(words.Truncate(problems, 10), "\n  "))
+}

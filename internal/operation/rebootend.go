@@ -1,0 +1,78 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// settleReboot follows the last reboot, and waits until the add-ons have all their Pods again.
+type settleReboot struct{}
+
+func (settleReboot) Needs() engine.Needs { return engine.Needs{} }
+
+func (settleReboot) Next(v engine.Snapshot) (engine.Round, error) {
+	host, api, err := readyAPI(v)
+	if err != nil {
+		return engine.Round{}, explainReboot(err)
+	}
+	return engine.Round{Minor: true, Explain: explainReboot, Steps: []plan.Step{{
+		StepID:  plan.StepID{Host: host, Name: "add-ons"},
+		Ensures: component.AsProbes(all.Declared().Rollouts(v.Cluster, api))}}}, nil
+}
+
+// closeReboot removes the record of a request. The next reboot then starts afresh.
+type closeReboot struct{}
+
+func (closeReboot) Needs() engine.Needs { return engine.Needs{} }
+
+func (closeReboot) Next(v engine.Snapshot) (engine.Round, error) {
+	// The advice is not to repeat the command, which would start afresh if only a reply was lost.
+	return engine.Round{Minor: true, Steps: recordSteps(v, nil), Explain: func(err error) error {
+		return fmt.Errorf("all hosts have rebooted, but the record of the request may remain: %w\nTo remove it, run "+
+			"\"kubewright node reboot --cancel\"", err)
+	}}, nil
+}
+
+// CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, and removes its record.
+type CancelReboot struct{}
+
+// Needs implements Operation.
+func (CancelReboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
+
+// Next returns no steps if no reboot is unfinished.
+func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
+	if preflight.PendingReboot(v.Cluster, v.Hosts) == nil {
+		return engine.Round{}, nil
+	}
+	host, api, err := readyAPI(v)
+	if err != nil {
+		return engine.Round{}, err
+	}
+	uncordon := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon nodes"}}
+	for _, n := range v.Nodes {
+		if n.Cordoned {
+			uncordon.Resources = append(uncordon.Resources, kubenode.BackInService{API: api, Node: n.Name})
+		}
+	}
+	steps := recordSteps(v, nil)
+	for i := range steps {
+		steps[i].Requires = []plan.Condition{plan.After(uncordon.StepID)}
+	}
+	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Findings: v.Conflicts}, nil
+}
+
+// Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
+func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
+	err := lockOrAdvise(ctx, s)
+	if err == nil {
+		_, err = s.Run(ctx, c, engine.Hooks{Confirm: ask})
+	}
+	return s.FinalError(ctx, err)
+}

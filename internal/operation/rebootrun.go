@@ -1,0 +1,124 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
+// It returns the hosts of the request, including those that an earlier run rebooted.
+func (r Reboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]string, error) {
+	hosts, err := r.run(ctx, s, ask)
+	return hosts, s.FinalError(ctx, err)
+}
+
+func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]string, error) {
+	s.Fleet().ExpectReboots()
+	deadline := time.Now().Add(r.Timeout)
+	if err := r.awaitHosts(ctx, s, deadline); err != nil {
+		return nil, err
+	}
+	if err := lockOrAdvise(ctx, s); err != nil {
+		return nil, err
+	}
+	// The agent of a killed run may have started a reboot while this run waited for its lock.
+	if err := r.awaitHosts(ctx, s, deadline); err != nil {
+		return nil, err
+	}
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask})
+	if err != nil {
+		return nil, err
+	}
+	request := preflight.PendingReboot(last.Cluster, last.Hosts)
+	if request == nil {
+		return nil, nil // no host needed a reboot
+	}
+	rebooted := map[string]bool{}
+	for name := range request.Hosts {
+		rebooted[name] = true
+	}
+	if err := status.AwaitPodNetwork(ctx, s, rebooted); err != nil {
+		return nil, explainReboot(err)
+	}
+	_, err = s.Run(ctx, closeReboot{}, engine.Hooks{})
+	return slices.Sorted(maps.Keys(rebooted)), err
+}
+
+// awaitPause is the time between attempts to reach the hosts that an earlier run left rebooting.
+const awaitPause = time.Second
+
+// awaitHosts waits for the hosts that an earlier run may have left rebooting. It does not fail at the deadline, because
+// the operation reports the hosts that are still down.
+func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time.Time) error {
+	tick := time.NewTicker(awaitPause)
+	defer tick.Stop()
+	for reported := false; time.Now().Before(deadline); reported = true {
+		hosts, missing := s.FileHosts()
+		awaited := r.awaited(s.Cluster(), hosts)
+		// The only host that stores the request may be the one that reboots. While it boots, logins can be refused.
+		if core := s.Cluster().CoreHosts(); len(core) == 1 && missing[core[0].Name] != "" &&
+			(reported || isDown(ctx, s, core[0].Name)) {
+			awaited = map[string]bool{core[0].Name: true}
+		}
+		if len(awaited) == 0 {
+			return nil
+		}
+		if !reported {
+			names := slices.Sorted(maps.Keys(awaited))
+			s.Fleet().Event(event.Event{Kind: event.Note, Message: fmt.Sprintf(
+				"waiting up to %s for %s, which an earlier run may have left rebooting",
+r.Timeout, words.Join(names, 5))})
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := s.Fleet().Rediscover(ctx, awaited); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaited returns the hosts that must come back before the command can resume its request: those of the request that
+// are down or shutting down, and the control plane and etcd hosts while no API server is ready.
+func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool {
+	request := preflight.PendingReboot(c, hosts)
+	if request == nil || !r.resumes(request) {
+		return nil
+	}
+	awaited := map[string]bool{}
+	for name := range request.Hosts {
+		if f, answered := hosts[name]; !answered || f.Reboot.UnderWay {
+			awaited[name] = true
+		}
+	}
+	if len(engine.ReadyControlPlanes(c, hosts)) == 0 {
+		for _, h := range c.CoreHosts() {
+			awaited[h.Name] = true
+		}
+	}
+	return awaited
+}
+
+// isDown reports whether a host does not respond at all, as opposed to refusing the login.
+func isDown(ctx context.Context, s *engine.Session, host string) bool {
+	_, err := s.Fleet().Connected(ctx, host)
+	failure, ok := errors.AsType[*ssh.Error](err)
+	return ok && failure.Reason == ssh.Unreachable
+}

@@ -1,0 +1,262 @@
+package operation
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/timing"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
+)
+
+// The names of the steps on a host that reboots.
+const (
+	commandStep = "run command"
+	rebootStep  = "reboot"
+)
+
+// rebootPlanner builds the steps of a request.
+type rebootPlanner struct {
+	engine.Snapshot
+	command    string
+	timeout    time.Duration
+	record     *facts.RebootRequest
+	components component.List
+	groups     []plan.Group
+	// executor makes the API requests for nodes that are not control planes.
+	executor string
+	nodes    map[string]kubenode.NodeFound
+	// rejoined holds the settings that are the same for all nodes. It is nil if nodes cannot become Ready, because the
+	// user has not installed a network plugin yet.
+	rejoined *kubenode.Rejoined
+}
+
+func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) (rebootPlanner, error) {
+	p := rebootPlanner{Snapshot: v, command: r.Command, timeout: r.Timeout, record: record,
+		components: all.Declared(), groups: all.Groups(v.Cluster), nodes: map[string]kubenode.NodeFound{}}
+	for i := range p.groups {
+		p.groups[i].StopAfter = 1 // a broken OS update would break the next host too
+	}
+	for _, n := range v.Nodes {
+		p.nodes[n.Name] = n
+	}
+	if !component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin {
+		p.rejoined = &kubenode.Rejoined{}
+		for _, w := range p.components.Rollouts(v.Cluster, kubeapi.API{}) {
+			if w.Kind == "DaemonSet" {
+				p.rejoined.DaemonSets = append(p.rejoined.DaemonSets, w.Namespace+"/"+w.Name)
+			}
+		}
+		if api := v.Cluster.ServiceAddress(1); !v.Cluster.KubeProxy.Disabled && len(api) > 0 {
+			p.rejoined.Service = netip.AddrPortFrom(api[0], 443).String()
+		}
+	}
+	var err error
+	p.executor, _, err = readyAPI(v)
+	return p, err
+}
+
+// round returns the steps in stages: the record, the hosts that have already rebooted, and then one group of hosts
+// after another. Groups never overlap, so no API server is down while Pods leave a worker.
+func (p rebootPlanner) round() engine.Round {
+	const rebooted = "hosts that have rebooted"
+	stages := map[string][]v1alpha1.Host{}
+	for _, h := range p.Cluster.Hosts {
+		if _, listed := p.record.Hosts[h.Name]; !listed {
+			continue
+		}
+		stage := cluster.GroupOf(h)
+		if p.record.Rebooted(h.Name, p.Hosts[h.Name]) {
+			stage = rebooted
+		}
+		stages[stage] = append(stages[stage], h)
+	}
+	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, p.record)}
+	previous := plan.Condition{Name: "the record of the request"}
+	for _, s := range r.Steps {
+		previous.Of = append(previous.Of, s.StepID)
+	}
+	for _, stage := range []string{rebooted, cluster.EtcdHosts, cluster.ControlPlanes, cluster.Balancers,
+		cluster.RegistryHosts, cluster.Workers} {
+		hosts := stages[stage]
+		if len(hosts) == 0 {
+			continue
+		}
+		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
+		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
+		end := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
+			Requires: []plan.Condition{{Name: "the " + stage}}}
+		for _, h := range hosts {
+			steps := p.finishingSteps(h)
+			if stage != rebooted {
+				steps, r.Findings = p.steps(h), append(r.Findings, p.warnings(h)...)
+			}
+			steps[0].Requires = []plan.Condition{previous}
+			for i := 1; i < len(steps); i++ {
+				steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
+			}
+			r.Steps = append(r.Steps, steps...)
+			end.Requires[0].Of = append(end.Requires[0].Of, steps[len(steps)-1].StepID)
+		}
+		r.Steps, previous = append(r.Steps, end), plan.Condition{Name: "the " + stage, Of: []plan.StepID{end.StepID}}
+	}
+	return r
+}
+
+// recordSteps returns the steps that store a request on the reachable control plane and etcd hosts, or remove it if it
+// is nil. Every run locks a majority of these hosts, so it finds the record.
+func recordSteps(v engine.Snapshot, record *facts.RebootRequest) (steps []plan.Step) {
+	for _, h := range v.Cluster.CoreHosts() {
+		if v.Hosts[h.Name].Identity.Cluster != "" {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "reboot record"},
+				Resources: []resource.Resource{reboot.Request{Record: record}}})
+		}
+	}
+	return steps
+}
+
+// rank orders the hosts of a group: a node that is already cordoned, then hosts that are unhealthy and so cost no
+// replica, and etcd's leader last, so that leadership moves only once.
+func (p rebootPlanner) rank(h v1alpha1.Host) int {
+	switch k := p.Hosts[h.Name].Kubernetes; {
+	case p.nodes[h.Name].Cordoned:
+		return 0
+	case k.Etcd.Unhealthy != "", k.Events.Unhealthy != "", slices.Contains(h.Roles, v1alpha1.ControlPlane) && !k.API:
+		return 1
+	case k.Etcd.ID != "" && k.Etcd.ID == k.Etcd.Leader:
+		return 3
+	}
+	return 2
+}
+
+// steps returns the steps of a host that is still to reboot, in order.
+func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
+	f, outages := p.Hosts[h.Name], p.outages(h)
+	if p.drains(h) {
+		s, api := p.nodeStep(h, "drain")
+		s.Resources = []resource.Resource{
+			kubenode.Drain{API: api, Node: h.Name, Timeout: p.timeout, Dead: true, Returns: true, Reboot: true}}
+		s.Outages = outages // no node is drained for a reboot that would be refused
+		steps = append(steps, s)
+	}
+	if p.command != "" {
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: commandStep}, ShowsOutput: true,
+			Outages: outages, Resources: []resource.Resource{
+				reboot.Command{Request: p.record.ID, BootID: f.BootID, Script: p.command, Timeout: p.timeout}}})
+	}
+	booted := reboot.Booted{BootID: f.BootID, Timeout: p.timeout}
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Outages: outages, Steady: true,
+		Resources: append(etcd.Followers(p.Cluster, h), reboot.Reboot{BootID: f.BootID,
+			VirtualIP: f.Ways.Address, StaticPods: p.Cluster.RunsStaticPods(h)}),
+		Reboot: &plan.Reboot{Booted: booted, Timeout: p.timeout}, Restores: append(p.probes(h, outages), booted)}
+	p.assignGroups(&s, h)
+	steps = append(steps, s)
+	if p.drains(h) {
+		steps = append(steps, p.uncordon(h, p.record.ID))
+	}
+	// The host counts as disrupted from its first step to its last. A command that follows a drain is in no group,
+	// because its success would end the wait for the canary.
+	if len(steps) > 1 {
+		p.assignGroups(&steps[0], h)
+		steps[0].Until = steps[len(steps)-1].StepID
+	}
+	return steps
+}
+
+// finishingSteps returns the steps of a host that has rebooted, in order. They have no work once it is back in service.
+func (p rebootPlanner) finishingSteps(h v1alpha1.Host) []plan.Step {
+	outages := p.outages(h)
+	booted := reboot.Booted{BootID: p.record.Hosts[h.Name], Timeout: p.timeout}
+	steps := []plan.Step{{StepID: plan.StepID{Host: h.Name, Name: "health after the reboot"}, Outages: outages,
+		Ensures: append(p.probes(h, outages), booted), Steady: true, HealthyFor: timing.Hold}}
+	p.assignGroups(&steps[0], h)
+	if _, registered := p.nodes[h.Name]; registered {
+		steps = append(steps, p.uncordon(h, ""))
+	}
+	return steps
+}
+
+func (p rebootPlanner) uncordon(h v1alpha1.Host, request string) plan.Step {
+	s, api := p.nodeStep(h, "uncordon")
+	s.Resources = []resource.Resource{kubenode.BackInService{API: api, Node: h.Name, Request: request}}
+	return s
+}
+
+// nodeStep returns an empty step that acts on a host's Node object, and its connection to the API. A control plane
+// makes its own requests, because it is the only one that is certain to be up just before and after its reboot.
+func (p rebootPlanner) nodeStep(h v1alpha1.Host, verb string) (plan.Step, kubeapi.API) {
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: verb + " " + h.Name}}
+	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		s.Host, s.About = p.executor, h.Name
+	}
+	return s, kubeapi.API{Servers: p.Cluster.APIServers(s.Host)}
+}
+
+func (p rebootPlanner) drains(h v1alpha1.Host) bool {
+	_, registered := p.nodes[h.Name]
+	return registered && transition.PodsCanMove(p.Cluster, h)
+}
+
+// assignGroups puts a step into all groups of a host.
+func (p rebootPlanner) assignGroups(s *plan.Step, h v1alpha1.Host) {
+	s.Group = cluster.GroupOf(h)
+	for _, g := range p.groups {
+		if g.Name != s.Group && g.Name != cluster.Workers && slices.Contains(g.Members, h.Name) {
+			s.OtherGroups = append(s.OtherGroups, g.Name)
+		}
+	}
+}
+
+func (p rebootPlanner) outages(h v1alpha1.Host) []plan.Outage {
+	return p.components.Outages(component.Context{Cluster: p.Cluster, Hosts: p.Hosts}, h)
+}
+
+// probes returns the health checks of a host: those of its service replicas, those of status, and that of its node.
+func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource.Probe {
+	h.Runtime.Name = cmp.Or(p.Hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name) // a change may not be applied yet
+	_, probes := p.components.Health(p.Cluster, h)
+	for _, o := range outages {
+		same := func(other resource.Probe) bool { return other.ID() == o.Instance.Probe.ID() }
+		if !slices.ContainsFunc(probes, same) {
+			probes = append(probes, o.Instance.Probe)
+		}
+	}
+	if p.rejoined != nil && p.Cluster.IsNode(h) {
+		node := *p.rejoined
+		node.API, node.Node = kubeapi.API{Servers: p.Cluster.APIServers(h.Name)}, h.Name
+		probes = append(probes, node)
+	}
+	return probes
+}
+
+// warnings names the services and Pods that are unavailable while a host reboots.
+func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(format, args...)})
+	}
+	for _, o := range p.outages(h) {
+		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd
+		if len(o.Others) == 0 || isEtcd && len(o.Others) == 1 {
+			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
+		}
+	}
+	if p.Cluster.IsNode(h) && !transition.PodsCanMove(p.Cluster, h) {
+		warn("outage: the node is not drained, because no other node can run its Pods. They are down while it " +
+			"reboots, and Pods without a controller may not start again")
+	}
+	return warnings
+}
