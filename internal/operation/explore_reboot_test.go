@@ -41,7 +41,7 @@ type rebootCommand struct {
 	cordoned string
 }
 
-// runOnce runs the command as Reboot.Run does. It reports whether only the removal of the record failed.
+// runOnce runs the command as Reboot.Run does. It reports whether only the closing of the record failed.
 func (c rebootCommand) runOnce(w *clusterModel) (unclosed bool, err error) {
 	r := Reboot{ID: time.Now().Format(time.RFC3339), Scope: c.scope, Command: c.run, Timeout: 3 * bootTime}
 	if c.scope == facts.RebootNamed {
@@ -103,18 +103,22 @@ func (c rebootCommand) checkFinished(w *clusterModel, err error, times int) {
 		if c.run != "" {
 			commands = reboots
 		}
-		if m.reboots != reboots || m.commands != commands || m.rebootCordon || m.facts.Reboot.Request != nil ||
-			m.cordoned != (name == c.cordoned) {
-			w.violation("%s ends with %+v and the request %v", name, m.rebootState, m.facts.Reboot.Request)
+		if m.reboots != reboots || m.commands != commands || m.rebootCordon || m.cordoned != (name == c.cordoned) {
+			w.violation("%s ends with %+v", name, m.rebootState)
 		}
+	}
+	if w.gather(); preflight.PendingReboot(w.input.Cluster, w.gathered) != nil {
+		w.violation("the request ends unfinished")
 	}
 }
 
 func (w *clusterModel) observeReboot(m *machine, r resource.Resource) resource.Observed {
 	switch r := r.(type) {
 	case reboot.Request:
-		if stored := m.facts.Reboot.Request; stored != nil {
-			return present("id", stored.ID)
+		if stored := m.facts.Reboot.Request; stored != nil && stored.Closed {
+			return present("state", stored.ID+" (closed)")
+		} else if stored != nil {
+			return present("state", stored.ID)
 		}
 	case reboot.Command:
 		return present("succeeded", resource.YesNo(m.facts.Reboot.Command.Request == r.Request))
@@ -133,7 +137,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 	m := a.m
 	switch r := r.(type) {
 	case reboot.Request:
-		m.facts.Reboot.Request = r.Record
+		m.facts.Reboot.Request = &r.Record
 	case reboot.Command:
 		a.checkReadyToReboot()
 		m.commands++
@@ -164,7 +168,7 @@ func (a *action) checkReadyToReboot() {
 	}
 	recorded := 0
 	for _, h := range c.CoreHosts() {
-		if a.machines[h.Name].facts.Reboot.Request != nil {
+		if r := a.machines[h.Name].facts.Reboot.Request; r != nil && !r.Closed {
 			recorded++
 		}
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 // Reboot reboots hosts without interrupting the cluster. Before its first change, it stores the request, with each
-// host's boot ID, on the control plane and etcd hosts. While that record exists, the same command resumes the request.
+// host's boot ID, on the control plane and etcd hosts. Until that record is closed, the same command resumes it.
 type Reboot struct {
-	// ID identifies a new request. IDs must sort by time.
+	// ID identifies a new request.
 	ID    string
 	Scope facts.RebootScope
 	// Hosts names the hosts for the scope facts.RebootNamed. They must be in the cluster file.
@@ -37,7 +37,7 @@ const RebootTime = 30 * time.Minute
 // Needs implements Operation.
 func (Reboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 
-// Next returns the steps of all hosts that have not finished. The request stays on record; see closeReboot.
+// Next returns the steps of all hosts that have not finished. The request stays open; see closeReboot.
 func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	for _, f := range slices.Concat(v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
 		if f.Blocks {
@@ -86,7 +86,8 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		return pending, []plan.Finding{{Message: "this resumes an unfinished reboot",
 			Remedy: "Hosts that have rebooted since it began are not rebooted again"}}, nil
 	}
-	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{}}
+	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
+Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -27,20 +28,26 @@ func (settleReboot) Next(v engine.Snapshot) (engine.Round, error) {
 		Ensures: component.AsProbes(all.Declared().Rollouts(v.Cluster, api))}}}, nil
 }
 
-// closeReboot removes the record of a request. The next reboot then starts afresh.
+// closingSteps returns the steps that mark the last request as closed.
+func closingSteps(v engine.Snapshot) []plan.Step {
+	last := preflight.LastReboot(v.Cluster, v.Hosts)
+	return recordSteps(v, facts.RebootRequest{ID: last.ID, Serial: last.Serial, Closed: true})
+}
+
+// closeReboot closes the record of a request. The next reboot then starts afresh.
 type closeReboot struct{}
 
 func (closeReboot) Needs() engine.Needs { return engine.Needs{} }
 
 func (closeReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	// The advice is not to repeat the command, which would start afresh if only a reply was lost.
-	return engine.Round{Minor: true, Steps: recordSteps(v, nil), Explain: func(err error) error {
-		return fmt.Errorf("all hosts have rebooted, but the record of the request may remain: %w\nTo remove it, run "+
+	return engine.Round{Minor: true, Steps: closingSteps(v), Explain: func(err error) error {
+		return fmt.Errorf("all hosts have rebooted, but the request may still count as unfinished: %w\nTo close it, run "+
 			"\"kubewright node reboot --cancel\"", err)
 	}}, nil
 }
 
-// CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, and removes its record.
+// CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, and closes its record.
 type CancelReboot struct{}
 
 // Needs implements Operation.
@@ -61,7 +68,7 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 			uncordon.Resources = append(uncordon.Resources, kubenode.BackInService{API: api, Node: n.Name})
 		}
 	}
-	steps := recordSteps(v, nil)
+	steps := closingSteps(v)
 	for i := range steps {
 		steps[i].Requires = []plan.Condition{plan.After(uncordon.StepID)}
 	}

@@ -85,7 +85,7 @@ func (p rebootPlanner) round() engine.Round {
 		}
 		stages[stage] = append(stages[stage], h)
 	}
-	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, p.record)}
+	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, *p.record)}
 	previous := plan.Condition{Name: "the record of the request"}
 	for _, s := range r.Steps {
 		previous.Of = append(previous.Of, s.StepID)
@@ -117,9 +117,9 @@ func (p rebootPlanner) round() engine.Round {
 	return r
 }
 
-// recordSteps returns the steps that store a request on the reachable control plane and etcd hosts, or remove it if it
-// is nil. Every run locks a majority of these hosts, so it finds the record.
-func recordSteps(v engine.Snapshot, record *facts.RebootRequest) (steps []plan.Step) {
+// recordSteps returns the steps that store a request on the reachable control plane and etcd hosts. Every run
+// locks a majority of these hosts, so it finds the record.
+func recordSteps(v engine.Snapshot, record facts.RebootRequest) (steps []plan.Step) {
 	for _, h := range v.Cluster.CoreHosts() {
 		if v.Hosts[h.Name].Identity.Cluster != "" {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "reboot record"},

@@ -1,6 +1,9 @@
 package facts
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Reboot describes whether a host needs a reboot, and the progress of a reboot that the user requested.
 type Reboot struct {
@@ -8,7 +11,7 @@ type Reboot struct {
 	Needed bool `json:"needed,omitempty"`
 	// UnderWay reports whether Kubewright is shutting the host down (see RebootingFile).
 	UnderWay bool `json:"underWay,omitempty"`
-	// Request is the unfinished request, or nil. Only control plane and etcd hosts store one.
+	// Request is the last request that the host knows of, or nil. Only control plane and etcd hosts store one.
 	Request *RebootRequest `json:"request,omitempty"`
 	// Command describes the last command that succeeded on the host before a reboot.
 	Command RebootCommand `json:"command,omitzero"`
@@ -24,15 +27,27 @@ const (
 	RebootNeeded RebootScope = "needed"
 )
 
-// RebootRequest records a run of "kubewright node reboot" from before its first change until all hosts are back.
+// RebootRequest records a run of "kubewright node reboot". It is written before the first change.
 type RebootRequest struct {
-	// ID is the ID of the run that made the request. IDs sort by time.
-	ID    string      `json:"id"`
-	Scope RebootScope `json:"scope"`
+	// ID is the ID of the run that made the request, and Serial is higher than that of all earlier requests.
+	ID     string `json:"id"`
+	Serial int    `json:"serial"`
+	// Closed marks a request that has finished or was canceled. The record stays, without its hosts, so that it
+	// outranks the copy on a host that was unreachable at that time.
+	Closed bool        `json:"closed,omitempty"`
+	Scope  RebootScope `json:"scope,omitempty"`
 	// Hosts holds the boot ID of each host at the time of the request.
-	Hosts map[string]string `json:"hosts"`
+	Hosts map[string]string `json:"hosts,omitempty"`
 	// Runs reports whether a command runs before each reboot. The command is not stored, because it may hold secrets.
 	Runs bool `json:"runs,omitempty"`
+}
+
+// Supersedes reports whether r is more recent than another record.
+func (r RebootRequest) Supersedes(other RebootRequest) bool {
+	if r.ID == other.ID {
+		return r.Closed
+	}
+	return cmp.Or(cmp.Compare(r.Serial, other.Serial), cmp.Compare(r.ID, other.ID)) > 0
 }
 
 // Rebooted reports whether a host of the request has rebooted. If the request has a command, only a reboot after that

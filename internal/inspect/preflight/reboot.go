@@ -10,19 +10,23 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-// PendingReboot returns the newest unfinished reboot that a control plane or etcd host has on record, or nil. The
-// result omits hosts that have left the cluster file.
-func PendingReboot(c *cluster.Cluster, hosts map[string]facts.Host) *facts.RebootRequest {
-	var newest *facts.RebootRequest
+// LastReboot returns the most recent reboot that a control plane or etcd host has on record, or the zero value.
+func LastReboot(c *cluster.Cluster, hosts map[string]facts.Host) (newest facts.RebootRequest) {
 	for _, h := range c.CoreHosts() {
-		if r := hosts[h.Name].Reboot.Request; r != nil && (newest == nil || r.ID > newest.ID) {
-			newest = r
+		if r := hosts[h.Name].Reboot.Request; r != nil && r.Supersedes(newest) {
+			newest = *r
 		}
 	}
-	if newest == nil {
+	return newest
+}
+
+// PendingReboot returns the unfinished reboot, or nil. The result omits hosts that have left the cluster file.
+func PendingReboot(c *cluster.Cluster, hosts map[string]facts.Host) *facts.RebootRequest {
+	newest := LastReboot(c, hosts)
+	if newest.ID == "" || newest.Closed {
 		return nil
 	}
-	request := *newest
+	request := newest
 	request.Hosts = map[string]string{}
 	for _, h := range c.Hosts {
 		if boot, listed := newest.Hosts[h.Name]; listed {

@@ -7,10 +7,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Request stores the record of an unfinished reboot on a host, or removes it.
+// Request stores the record of a reboot on a host.
 type Request struct {
-	// Record is nil to remove the record.
-	Record *facts.RebootRequest `json:"record,omitempty"`
+	Record facts.RebootRequest `json:"record"`
 }
 
 func requestRecord() resource.Record[facts.RebootRequest] {
@@ -23,31 +22,32 @@ func (Request) ID() resource.ID {
 	return resource.ID{Kind: "reboot-request", Name: facts.RebootRequestFile}
 }
 
-// Observe records the "id" of the stored request.
+// Observe records the "state" of the stored request.
 func (Request) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	stored, err := requestRecord().Read(env)
 	if err != nil || stored.ID == "" {
 		return resource.Observed{State: resource.Absent}, err
 	}
-	return resource.Observed{State: resource.Present, Values: map[string]string{"id": stored.ID}}, nil
+	return resource.Observed{State: resource.Present, Values: map[string]string{"state": stateOf(stored)}}, nil
 }
 
-// Diff compares the IDs, because a request never changes.
+// stateOf describes the only fields that can differ between records.
+func stateOf(r facts.RebootRequest) string {
+	if r.Closed {
+		return r.ID + " (closed)"
+	}
+	return r.ID
+}
+
+// Diff reports a new request, or the end of one.
 func (r Request) Diff(o resource.Observed) []resource.Change {
-	want := ""
-	if r.Record != nil {
-		want = r.Record.ID
+	if is, want := o.Value("state"), stateOf(r.Record); is != want {
+		return []resource.Change{{What: "request", Old: is, New: want}}
 	}
-	if o.Value("id") == want {
-		return nil
-	}
-	return []resource.Change{{What: "request", Old: o.Value("id"), New: want}}
+	return nil
 }
 
-// Apply writes or removes the record.
+// Apply writes the record.
 func (r Request) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
-	if r.Record == nil {
-		return env.Files.Remove(facts.RebootRequestFile)
-	}
-	return requestRecord().Write(env, *r.Record)
+	return requestRecord().Write(env, r.Record)
 }
