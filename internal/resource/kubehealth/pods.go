@@ -77,8 +77,10 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if slices.ContainsFunc(pods, lacksSandbox) {
 			limited, cancel := context.WithTimeout(ctx, eventsTime)
 			defer cancel()
-			starts.sandboxes, err = readFailures(limited, c, "FailedCreatePodSandBox", "FailedCreatePodContainer",
-				"FailedToMakePodDataDirectories")
+			starts.sandboxes, err = readFailures(limited, c, sandboxFailureReasons()...)
+			if err == nil {
+				starts.hung, err = starts.findHung(limited, c, pods)
+			}
 			if err != nil {
 				result.EventsError = kube.OneLine(err.Error())
 			}
@@ -105,7 +107,10 @@ func (r PodsReport) list(ctx context.Context, c *kube.Client) ([]*corev1.Pod, er
 			return kube.Visit(ctx, c, coreRef("Pod", "", ""), q, func(p *corev1.Pod) {
 				if p.DeletionTimestamp == nil {
 					// Drop the largest fields, to save memory.
-					p.ManagedFields, p.Spec.Containers, p.Spec.InitContainers, p.Spec.Volumes = nil, nil, nil, nil
+					p.ManagedFields, p.Spec.Containers, p.Spec.InitContainers = nil, nil, nil
+					if p.Status.Phase != corev1.PodPending {
+						p.Spec.Volumes = nil
+					}
 					lists[i] = append(lists[i], p)
 				}
 			})
@@ -115,6 +120,12 @@ func (r PodsReport) list(ctx context.Context, c *kube.Client) ([]*corev1.Pod, er
 		return nil, fmt.Errorf("listing Pods: %w", err)
 	}
 	return slices.Concat(lists...), nil
+}
+
+// mayBeHeldBack reports whether the scheduler can keep a Pod out of its queue until a ResourceClaim or the rest of the
+// Pod's group exists. It then sets no condition.
+func mayBeHeldBack(p *corev1.Pod) bool {
+	return len(p.Spec.ResourceClaims) > 0 || p.Spec.SchedulingGroup != nil
 }
 
 // unscheduled returns the Pods about which the default scheduler has made no decision, or that it could not bind. It
@@ -132,7 +143,7 @@ func unscheduled(pods []*corev1.Pod, now time.Time) StuckPods {
 		case c.Status == corev1.ConditionTrue:
 			working = working || now.Sub(c.LastTransitionTime.Time) < reactionTime
 		case p.Spec.NodeName != "" || now.Sub(p.CreationTimestamp.Time) < reactionTime:
-		case c.Status == "":
+		case c.Status == "" && !mayBeHeldBack(p):
 			stuck.add(p, "")
 		case c.Reason == corev1.PodReasonSchedulerError && strings.Contains(c.Message, "DefaultBinder"):
 			stuck.add(p, c.Message)

@@ -36,6 +36,17 @@ func TestStuckPods(t *testing.T) {
 		putPod(a, "p", node, started("Pending", fmt.Sprintf(
 			"containerStatuses: [{image: web, state: {waiting: {reason: %s, message: %s}}}]", reason, message)))
 	}
+	const silent = "it has been in ContainerCreating for over 2 minutes, and the kubelet reports no error"
+	creating := func(a *kubetest.API, spec string, age time.Duration) {
+		putPod(a, "p", node+spec, started("Pending", condition(sandbox, "False", age)))
+	}
+	creatingWith := func(component, reason string, age time.Duration) func(*kubetest.API) {
+		return func(a *kubetest.API) {
+			creating(a, "", 30*time.Minute)
+			a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Event, metadata: {namespace: ns, name: e}, reason: %s,
+				involvedObject: {uid: p}, source: {component: %s}, lastTimestamp: %q}`, reason, component, ago(age)))
+		}
+	}
 	failure := func(stage Stage, nodeAtFault bool, message string) Pods {
 		return Pods{StartFailures: []StartFailure{{"w1", stage, nodeAtFault, StuckPods{1, "ns", "p", message}}}}
 	}
@@ -54,6 +65,27 @@ func TestStuckPods(t *testing.T) {
 		"network plugin has just started": {func(a *kubetest.API) {
 			noSandbox(a, node, time.Hour)
 			putPod(a, "q", node+", hostNetwork: true", started("Running", condition("Ready", "True", time.Second)))
+		}, Pods{}},
+		"sandbox that hangs": {creatingWith("default-scheduler", "Scheduled", time.Minute),
+			failure(Sandbox, true, silent)},
+		"sandbox that timed out once": {func(a *kubetest.API) {
+			creating(a, ", volumes: [{name: v, projected: {}}]", 5*time.Minute)
+			putEvent(a, "p", "FailedCreatePodSandBox", time.Minute, time.Minute)
+		}, failure(Sandbox, true, "failed")},
+		"sandbox that hangs while others start": {func(a *kubetest.API) {
+			creating(a, "", time.Hour)
+			putPod(a, "q", node, started("Running", condition(sandbox, "True", 5*time.Minute)))
+		}, failure(Sandbox, false, silent)},
+		"slow sandbox":      {func(a *kubetest.API) { creating(a, "", time.Minute) }, Pods{}},
+		"slow pull":         {creatingWith("kubelet", "Pulling", 20*time.Minute), Pods{}},
+		"missing ConfigMap": {creatingWith("kubelet", "FailedMount", time.Minute), Pods{}},
+		"earlier mount failure": {creatingWith("kubelet", "FailedMount", 20*time.Minute),
+			failure(Sandbox, true, silent)},
+		"slow volume": {func(a *kubetest.API) {
+			creating(a, ", volumes: [{name: v, persistentVolumeClaim: {claimName: c}}]", time.Hour)
+		}, Pods{}},
+		"missing ResourceClaim": {func(a *kubetest.API) {
+			putPod(a, "p", "resourceClaims: [{name: gpu}]", "phase: Pending")
 		}, Pods{}},
 		"mistyped image": {func(a *kubetest.API) { waiting(a, "ErrImagePull", "not found") }, Pods{}},
 		"image that runs elsewhere": {func(a *kubetest.API) {

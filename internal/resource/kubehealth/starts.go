@@ -50,6 +50,8 @@ type startAnalysis struct {
 	now time.Time
 	// sandboxes holds the sandbox failures, by Pod.
 	sandboxes map[types.UID]failure
+	// hung holds the Pods whose sandbox is neither created nor reported as failing repeatedly.
+	hung map[types.UID]bool
 	// lastSandbox holds, by node, when a sandbox with its own network was last created.
 	lastSandbox map[string]time.Time
 	// lastHostPod holds, by node, when a host-network Pod such as the network plugin last became ready.
@@ -80,6 +82,10 @@ func newStartAnalysis(pods []*corev1.Pod, now time.Time) startAnalysis {
 
 func lacksSandbox(p *corev1.Pod) bool {
 	return kube.PodCondition(p, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
+}
+
+func sandboxMissingSince(p *corev1.Pod) time.Time {
+	return kube.PodCondition(p, corev1.PodReadyToStartContainers).LastTransitionTime.Time
 }
 
 // verdict describes why one Pod is stuck. Its stage is empty if the Pod is not stuck, or only for a reason of its own.
@@ -124,6 +130,9 @@ func (a startAnalysis) judge(p *corev1.Pod) verdict {
 	if v := a.judgeSandbox(p); v.stage != "" {
 		return v
 	}
+	if a.hung[p.UID] {
+		return a.judgeHung(p)
+	}
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if v := a.judgeContainer(p, c); v.stage != "" {
 			return v
@@ -139,14 +148,19 @@ func (a startAnalysis) judgeSandbox(p *corev1.Pod) verdict {
 		return verdict{}
 	}
 	// Earlier events are about an earlier sandbox, for example before a reboot.
-	first := later(f.first, kube.PodCondition(p, corev1.PodReadyToStartContainers).LastTransitionTime.Time)
+	first := later(f.first, sandboxMissingSince(p))
 	created := a.lastSandbox[p.Spec.NodeName]
 	if f.last.Sub(first) < sandboxRetries || !later(created, a.lastHostPod[p.Spec.NodeName]).Before(f.last) {
 		return verdict{} // the next attempt may succeed
 	}
+	return a.sandboxVerdict(p, first, f.message)
+}
+
+// sandboxVerdict decides whether the node is at fault for a sandbox that has failed since the given time.
+func (a startAnalysis) sandboxVerdict(p *corev1.Pod, first time.Time, message string) verdict {
 	// Another Pod's success proves little if it came with the first failures, as when addresses run out.
-	othersStart := created.After(first.Add(sandboxRetries))
-	return verdict{Sandbox, !othersStart && !hasSpecialSandbox(p, f.message), f.message}
+	othersStart := a.lastSandbox[p.Spec.NodeName].After(first.Add(sandboxRetries))
+	return verdict{Sandbox, !othersStart && !hasSpecialSandbox(p, message), message}
 }
 
 // hasSpecialSandbox reports whether a Pod's own settings can make its sandbox fail on a healthy node.
