@@ -86,6 +86,12 @@ func TestCheckFindings(t *testing.T) {
 			}
 		}
 	}
+	taintWorkers := func(name string) func(*world) {
+		return func(w *world) {
+			taint(w)
+			w.nodes[3].Taints, w.nodes[4].Taints = []string{name}, []string{name}
+		}
+	}
 	for _, c := range []struct {
 		name    string
 		breaks  func(w *world)
@@ -181,6 +187,14 @@ func TestCheckFindings(t *testing.T) {
 		{"all workers cordoned", func(w *world) { taint(w); w.nodes[3].Cordoned, w.nodes[4].Cordoned = true, true },
 			false, []string{"no node accepts new Pods: w1 is cordoned, w2 is cordoned", "cordoned", "cordoned"}},
 		{"all workers tainted", taint, false, []string{`"kubectl taint node w1 gpu:NoSchedule-"`}},
+		{"control plane taint on workers", taintWorkers(controlPlaneTaint),
+			false, []string{"kubectl taint node w1 " + controlPlaneTaint + "-"}},
+		{"workers out of service", taintWorkers(outOfServiceKey + ":NoExecute"),
+			false, []string{"w1 has the taint " + outOfServiceKey}},
+		{"workers without a network", taintWorkers(noNetworkTaint),
+			false, []string{"w1 has the condition NetworkUnavailable"}},
+		{"taint that the node controller is about to remove", taintWorkers("node.kubernetes.io/not-ready:NoExecute"),
+			true, nil},
 		{"taint in the cluster file", func(w *world) {
 			taint(w)
 			w.cluster.Hosts[4].Taints = []v1alpha1.Taint{{Key: "gpu", Effect: v1alpha1.NoSchedule}}
