@@ -63,7 +63,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	}
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
 	if f.store != "" { // Only commands that compute a plan print warnings about the cluster file.
-		warn(c, warnings)
+		warn(c, slices.DeleteFunc(warnings, planRepeats))
 	}
 	if err != nil {
 		return nil, err

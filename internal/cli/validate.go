@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/spf13/cobra"
 
@@ -79,6 +80,13 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges expanded")
 	return c
 }
+
+// plannedField matches the paths of mirrors and package lists.
+var plannedField = regexp.MustCompile(`^registries\[\d+\]\.mirrors\[|^hostPreparation\.(.+\.)?packages$`)
+
+// planRepeats reports whether a plan has its own finding for a warning about the cluster file. The plan's finding is
+// more exact, because it is based on the hosts and the bundle.
+func planRepeats(warning v1alpha1.Problem) bool { return plannedField.MatchString(warning.Field) }
 
 // warn prints cluster file warnings to standard error.
 func warn(c *cobra.Command, warnings []v1alpha1.Problem) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -108,5 +109,24 @@ func TestValidateWarnsAboutMissingFiles(t *testing.T) {
 	if out, err := runCLI("validate", file); err != nil || strings.Count(out, "Warning: ") != 1 ||
 		!strings.Contains(out, `files[1].source: the file "absent" does not exist`) {
 		t.Errorf("a missing file: %s%v", out, err)
+	}
+}
+
+func TestPlanOmitsWarningsThatItsFindingsRepeat(t *testing.T) {
+	const file = `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: demo
+hosts: [{name: a, address: 192.0.2.1, roles: [control-plane, worker]}]
+runtime: {name: docker}
+registries: [{host: example.com, mirrors: ["https://mirror.example.com"]}]
+hostPreparation: {packages: [vim], packageManagers: {apt: {packages: [jq]}}, kernelModules: [nf_nat_ipv4]}
+`
+	_, warnings, err := v1alpha1.ParseWithWarnings("f", []byte(file))
+	if err != nil || len(warnings) != 4 {
+		t.Fatalf("got %v, %v", warnings, err)
+	}
+	shown := slices.DeleteFunc(warnings, planRepeats)
+	if len(shown) != 1 || shown[0].Field != "hostPreparation.kernelModules[0]" {
+		t.Errorf("a plan shows %v", shown)
 	}
 }
