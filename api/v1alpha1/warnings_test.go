@@ -165,7 +165,8 @@ func TestWarningsFollowTheDistribution(t *testing.T) {
 	if !slices.Equal(releases, want) {
 		t.Errorf("oldestMinor and newestMinor differ from the releases %q", releases)
 	}
-	if text := fmt.Sprintf("Kubernetes 1.%d to 1.%d", oldestMinor, newestMinor); !strings.Contains(string(Schema()), text) {
+	text := fmt.Sprintf("Kubernetes 1.%d to 1.%d", oldestMinor, newestMinor)
+	if !strings.Contains(string(Schema()), text) {
 		t.Errorf("the description of kubernetesVersion lacks %q", text)
 	}
 }

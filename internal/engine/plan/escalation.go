@@ -11,12 +11,12 @@ import (
 // Escalation describes what happens if one of a step's probes keeps failing. It has either an action or advice.
 type Escalation struct {
 	Probe resource.ID `json:"probe"`
-	// Action is what apply does once the probe has failed for AfterSeconds.
+	// Action describes the repair that apply makes once the probe has failed for AfterSeconds.
 	Action       string `json:"action,omitempty"`
 	AfterSeconds int    `json:"afterSeconds,omitempty"`
 	// Disturbs is set if the action restarts a service, which apply does only if the plan announced it.
 	Disturbs bool `json:"disturbs,omitempty"`
-	// Advice is what the user must do, because apply cannot repair the fault.
+	// Advice tells the user what to do, because apply cannot repair the fault.
 	Advice string `json:"advice,omitempty"`
 	// Fix identifies the resource that performs the action.
 	Fix resource.ID `json:"-"`

@@ -15,7 +15,7 @@ import (
 // failure summarizes the Warning events of one object. The times are those of the reporting host's clock.
 type failure struct {
 	first, last time.Time
-	// message is that of the latest event.
+	// message holds the text of the latest event.
 	message string
 }
 
