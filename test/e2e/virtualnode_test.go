@@ -59,6 +59,9 @@ kubelet:
 
 	boot := vm.must(t, "cat /proc/sys/kernel/random/boot_id; systemd-run --quiet --on-active=1 systemctl reboot")
 	vm.await(t, "another boot", "! grep "+boot+" /proc/sys/kernel/random/boot_id")
+	// Graceful node shutdown has terminated the Pod, and no controller replaces it.
+	o.kube(t, "delete pod web --timeout=8m")
+	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
 	t.Run("after a reboot", vm.checkNode)
 	o.planEmpty(t)
 }
