@@ -139,6 +139,7 @@ func (a *action) stop(services ...string) {
 	}
 	for _, service := range services {
 		a.m.restarting[service], a.restarted[a.step] = true, true
+		a.m.revived[service], a.m.escalated[service] = a.hasFault(serviceHangs, a.step.Host, service), false
 	}
 	a.stopped = append(a.stopped, services...)
 }
@@ -194,6 +195,8 @@ func (a *action) apply(r resource.Resource) error {
 		return a.write(r)
 	case files.Identity:
 		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
+	case container.HungPodRestarted:
+		a.restartHung(r.Name)
 	case container.Relisted:
 		a.stop(apiServer, scheduler, systemd.KubeletUnit)
 		a.m.relistedFor = r.Since

@@ -77,6 +77,9 @@ type machine struct {
 	// These sets hold services that are down: units that wait to be started (inactive), services that a running step
 	// has stopped (restarting), and services that a bad change keeps down (broken).
 	inactive, restarting, broken map[string]bool
+	// revived holds the services that were restarted after they began to hang. escalated holds those whose latest
+	// restart was an escalation.
+	revived, escalated map[string]bool
 	// localEtcd reports whether the API server uses only the member on its own host.
 	localEtcd                         bool
 	registered, drained, defragmented bool
@@ -155,6 +158,7 @@ func newMachine(f facts.Host) *machine {
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
 	m := &machine{files: map[string]string{}, data: map[string]bool{}, released: map[string]bool{},
 		restarting: map[string]bool{}, broken: map[string]bool{}, corrupt: map[string]bool{}, registered: k.Joined,
+		revived: map[string]bool{}, escalated: map[string]bool{},
 		inactive:  map[string]bool{systemd.KubeletUnit: true, runtimeUnit: true},
 		localEtcd: k.Manifests["etcd.yaml"] != ""}
 	if k.Joined || len(k.Manifests) > 0 {
@@ -261,7 +265,7 @@ func (w *clusterModel) lost(host string) bool {
 func (w *clusterModel) running(host, service string) bool {
 	m := w.machines[host]
 	if w.lost(host) || m.restarting[service] || m.broken[service] || m.corrupt[service] ||
-		w.hasFault(serviceIsDown, host, service) {
+		w.hasFault(serviceIsDown, host, service) || w.hangs(host, service) {
 		return false
 	}
 	if service == systemd.KubeletUnit || service == runtimeUnit {

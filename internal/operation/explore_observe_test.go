@@ -35,7 +35,7 @@ func (w *clusterModel) observe(host string, steps []plan.Step) plan.Observation 
 			if w.passes(host, p) {
 				continue
 			}
-			o.Unhealthy[p.ID().String()] = "unhealthy"
+			o.Unhealthy[p.ID().String()] = w.reason(host, p)
 			// A probe of a resource that is about to change says nothing about what runs now.
 			if f, follows := p.(resource.Follower); !follows || o.Resources[f.Follows().String()].State == "" {
 				w.round.repairs[s.StepID] = true
@@ -91,6 +91,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	// These repair actions fix none of the injected faults, so they never have work to do.
 	case container.StaticPodStarted, workload.RolloutNotStalled, workload.RolloutRetried:
 		return absent, false
+	case container.HungPodRestarted:
+		return present("container", r.Name), w.hangs(host, r.Name)
 	case container.StaticPodsGone:
 		o := present()
 		for _, name := range r.Names {
@@ -207,7 +209,7 @@ func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[strin
 	failing := map[string]string{}
 	for _, p := range probes {
 		if !w.passes(host, p) {
-			failing[p.ID().String()] = "unhealthy"
+			failing[p.ID().String()] = w.reason(host, p)
 		}
 	}
 	return failing
@@ -216,7 +218,7 @@ func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[strin
 func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	switch p := p.(type) {
 	case container.StaticPodRuns:
-		return w.running(host, p.Name) && w.running(host, runtimeUnit)
+		return (w.running(host, p.Name) || w.hangs(host, p.Name)) && w.running(host, runtimeUnit)
 	case systemd.HTTPAnswers:
 		if p.Name == "kubelet" {
 			return w.ready(host, systemd.KubeletUnit)

@@ -82,6 +82,7 @@ const (
 	changeBreaks                  // the step succeeds, and the services that it restarted stay down
 	hostIsLost
 	serviceIsDown
+	serviceHangs // the service does not respond until it is restarted
 	runIsKilled      // steps in progress finish on their hosts, and no other step starts
 	runIsInterrupted // like runIsKilled, but the program decides when to stop
 )
@@ -103,6 +104,8 @@ func (f injection) String() string {
 		return fmt.Sprintf("the run is killed at %s", f.at)
 	case runIsInterrupted:
 		return fmt.Sprintf("the run is interrupted at %s", f.at)
+	case serviceHangs:
+		return fmt.Sprintf("%s of %s hangs at %s", f.subject, f.host, f.at)
 	case hostIsLost:
 		return fmt.Sprintf("%s is lost at %s", f.host, f.at)
 	}
@@ -179,7 +182,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 		cases = append(cases, []injection{{kind: serviceIsDown, host: "cp1", subject: service},
 			{kind: serviceIsDown, host: "cp2", subject: service}})
 	}
-	return cases
+	return append(cases, hangCases(baseline, random)...)
 }
 
 // moments returns the times at which to inject a fault: before planning, and just before some or all of the steps
