@@ -29,6 +29,9 @@ const (
 	rebuildMarker = "kubewright-rebuilding"
 	// tasksDir has a directory for each containerd namespace, with an entry for each running container.
 	tasksDir = "/run/containerd/io.containerd.runtime.v2.task"
+	// The paths of containerd's two databases, relative to its root.
+	mainDatabase = container.MetadataPlugin + "/meta.db"
+	snapshotDatabase = "io.containerd.snapshotter.v1." + defaultSnapshotter + "/metadata.db"
 )
 
 // errLostSnapshot means that containerd's two databases contradict each other.
@@ -48,7 +51,9 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	var s facts.RuntimeStore
 	if s.Damage = i.reportedDamage(limited, env, failure); s.Damage == "" && failure != nil {
 		s.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
-			i.headerDamage(env))
+			i.headerDamage(env), i.missingDatabase(env))
+	} else if failure == nil {
+		s.Damage = i.forgottenPods(limited, env, stored)
 	}
 	if _, err := env.Files.Stat(path.Join(root, rebuildMarker)); err == nil && s.Damage == "" {
 		s.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
@@ -86,8 +91,7 @@ func (i Images) reportedDamage(ctx context.Context, env *resource.Env, failure e
 
 // headerDamage names a database that containerd would refuse to open, or returns "".
 func (i Images) headerDamage(env *resource.Env) string {
-	for _, name := range []string{container.MetadataPlugin + "/meta.db",
-		"io.containerd.snapshotter.v1." + defaultSnapshotter + "/metadata.db"} {
+	for _, name := range []string{mainDatabase, snapshotDatabase} {
 		f, err := env.Files.Open(path.Join(i.root(), name))
 		if err != nil {
 			continue

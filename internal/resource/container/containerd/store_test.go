@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -50,6 +53,15 @@ func (f storeFixture) failPlugin(why string) {
 	f.containerd.broken, f.containerd.plugins = true, []string{container.MetadataPlugin + ": " + why}
 }
 
+// restartBesideSandbox restarts containerd while the sandbox "c0ffee" runs. containerd then lists the known sandboxes.
+func (f storeFixture) restartBesideSandbox(t *testing.T, known ...*cri.PodSandbox) {
+	f.Write(t, tasksDir+"/k8s.io/c0ffee/config.json", `{"io.kubernetes.cri.container-type":"sandbox"}`, 0o644)
+	f.Write(t, "/proc/7/cgroup", "0::/kubepods.slice/cri-containerd-c0ffee.scope", 0o644)
+	f.host.SetRuntime(&hosttest.Runtime{Pods: known})
+	f.host.SetClock(time.Minute)
+	f.host.DeclareUnit("containerd.service", true, true)
+}
+
 func TestStoreEvidence(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(storeFixture)
@@ -74,6 +86,25 @@ func TestStoreEvidence(t *testing.T) {
 			f.containerd.runs = false
 			f.Write(t, testRoot+metaDB, "\x00\x00\x00\x00", 0o644)
 		}, "has no database header"},
+		"stopped, with an empty meta.db": {func(f storeFixture) {
+			f.containerd.runs = false
+			f.Write(t, testRoot+metaDB, "", 0o644)
+			f.Write(t, testRoot+"/"+snapshotDatabase, "\xed\xda\x0c\xed", 0o644)
+		}, "is missing or empty"},
+		"started with a new meta.db": {func(f storeFixture) {
+			clear(f.containerd.images)
+			f.restartBesideSandbox(t)
+		}, "has forgotten Pods"},
+		"a leaked sandbox": {func(f storeFixture) { f.restartBesideSandbox(t) }, ""},
+		"deleted images": {func(f storeFixture) {
+			clear(f.containerd.images)
+			f.restartBesideSandbox(t, &cri.PodSandbox{Id: "c0ffee"})
+		}, ""},
+		"deleted images and a dead sandbox": {func(f storeFixture) {
+			clear(f.containerd.images)
+			f.restartBesideSandbox(t)
+			f.Write(t, "/proc/7/cgroup", "0::/", 0o644)
+		}, ""},
 	} {
 		f := newStoreFixture(t)
 		c.damage(f)
