@@ -55,6 +55,10 @@ func (f *findingList) addLeaseFindings(host string, leases kubenode.LeaseFaults)
 	} else if len(leases.Leaked) > 0 {
 		f.warnWithKind(plan.KindAddressLease, host, leaked, free)
 	}
+	if len(leases.Detached) > 0 {
+		f.fail(host, "Pods cannot be reached, because the bridge cni0 was deleted or they were disconnected from it: "+
+			leases.DetachedPods(), `Run "kubewright apply" to restart these Pods`)
+	}
 	if len(leases.Lost) > 0 {
 		f.warnWithKind(plan.KindAddressLease, host,
 			"running Pods have lost their address leases, so other Pods can get the same IP addresses: "+

@@ -71,13 +71,18 @@ func (a attachment) callPortmap(ctx context.Context, env *resource.Env, command 
 
 // cachedHostPorts returns the attachments for which portmap wrote rules, including those of Pods that no longer exist.
 func cachedHostPorts(env *resource.Env) []attachment {
+	return slices.DeleteFunc(cachedAttachments(env), func(a attachment) bool { return a.portmap() == nil })
+}
+
+// cachedAttachments returns the readable records in the runtime's cache.
+func cachedAttachments(env *resource.Env) []attachment {
 	var list []attachment
 	for _, dir := range []string{"/var/lib/cni/results", "/var/lib/cni/cache/results"} { // the second is cri-dockerd's
 		names, _ := env.Files.List(dir)
 		for _, name := range names {
 			var a attachment
 			f, err := files.ReadText(env, path.Join(dir, name))
-			if err == nil && json.Unmarshal([]byte(f.Text), &a) == nil && a.portmap() != nil {
+			if err == nil && json.Unmarshal([]byte(f.Text), &a) == nil {
 				list = append(list, a)
 			}
 		}

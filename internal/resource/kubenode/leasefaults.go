@@ -29,6 +29,7 @@ type addressUser struct {
 	id, pod   string
 	created   int64
 	addresses []netip.Addr
+	detached bool // it is no longer connected to the bridge
 }
 
 // leaseSurvey holds a node's leases, and the sandboxes that the runtime listed before and after they were read.
@@ -49,6 +50,8 @@ type LeaseFaults struct {
 	Lost []PodAddress `json:"lost,omitempty"`
 	// Duplicates lists the running Pods whose address belongs to an older Pod.
 	Duplicates []PodAddress `json:"duplicates,omitempty"`
+	// Detached lists the running Pods that are no longer connected to the node's bridge.
+	Detached []PodAddress `json:"detached,omitempty"`
 }
 
 // PodAddress is an address of a running Pod.
@@ -68,7 +71,8 @@ func (s leaseSurvey) consistent() bool {
 		}
 	}
 	return !slices.ContainsFunc(s.running, func(u addressUser) bool {
-		return slices.ContainsFunc(u.addresses, func(a netip.Addr) bool { return s.leases[a].holder != u.id })
+		return u.detached ||
+			slices.ContainsFunc(u.addresses, func(a netip.Addr) bool { return s.leases[a].holder != u.id })
 	})
 }
 
@@ -84,6 +88,9 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 	for _, u := range slices.SortedFunc(slices.Values(s.running), func(a, b addressUser) int {
 		return cmp.Or(cmp.Compare(a.created, b.created), cmp.Compare(a.id, b.id))
 	}) {
+		if u.detached {
+			f.Detached = append(f.Detached, PodAddress{Address: u.addresses[0], Pod: u.pod, Sandbox: u.id})
+		}
 		for _, a := range u.addresses {
 			use := PodAddress{Address: a, Pod: u.pod, Sandbox: u.id, Owner: owners[a]}
 			owners[a] = cmp.Or(use.Owner, u.pod)

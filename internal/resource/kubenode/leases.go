@@ -21,7 +21,7 @@ import (
 )
 
 // Leases ensures that the host-local plugin's address leases match a node's Pods. Leaked leases use up the Pod CIDR,
-// and a lost lease lets the plugin assign an address twice.
+// and a lost lease lets the plugin assign an address twice. It also restarts the Pods that have lost their bridge.
 type Leases struct {
 	// Node, API, Network and Policy are the same as in PodAddresses.
 	Node    string      `json:"node"`
@@ -97,6 +97,7 @@ func (l Leases) survey(ctx context.Context, env *resource.Env) (leaseSurvey, err
 	for _, id := range tasks {
 		s.known[id] = true
 	}
+	detached := container.DetachedSandboxes(env, l.Network)
 	after, err := env.CRI.Pods(ctx, nil)
 	unanswered = errors.Join(unanswered, err)
 	for _, pod := range after {
@@ -109,7 +110,7 @@ func (l Leases) survey(ctx context.Context, env *resource.Env) (leaseSurvey, err
 		// A Pod that was connected by the other method may never have had a lease.
 		if len(addresses[id]) > 0 && slices.Contains(links, container.CalicoLink(pod)) == l.Policy {
 			s.running = append(s.running, addressUser{id: id, created: pod.GetCreatedAt(), addresses: addresses[id],
-				pod: pod.GetMetadata().GetNamespace() + "/" + pod.GetMetadata().GetName()})
+				pod: pod.GetMetadata().GetNamespace() + "/" + pod.GetMetadata().GetName(), detached: detached[id]})
 		}
 	}
 	if unanswered != nil {
@@ -135,10 +136,15 @@ func (l Leases) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 }
 
 // LostPods returns the names of the Pods that have lost a lease, abbreviated for display.
-func (f LeaseFaults) LostPods() string {
+func (f LeaseFaults) LostPods() string { return podsOf(f.Lost) }
+
+// DetachedPods returns the names of the Pods that have lost their bridge, abbreviated for display.
+func (f LeaseFaults) DetachedPods() string { return podsOf(f.Detached) }
+
+func podsOf(addresses []PodAddress) string {
 	var names []string
-	for _, lost := range f.Lost {
-		names = append(names, lost.Pod)
+	for _, a := range addresses {
+		names = append(names, a.Pod)
 	}
 	slices.Sort(names)
 	return words.Join(slices.Compact(names), kubeapi.MaxNames)
@@ -160,11 +166,16 @@ func (l Leases) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "restart of " + d.Pod, Disturbs: true,
 			Why: fmt.Sprintf("it has the same IP address, %s, as the older Pod %s", d.Address, d.Owner)})
 	}
+	if len(f.Detached) > 0 {
+		changes = append(changes, resource.Change{What: "restart of " + f.DetachedPods(), Disturbs: true,
+			Why: "they are no longer connected to the node's bridge"})
+	}
 	return changes
 }
 
-// Apply restores and frees leases, and then stops the sandboxes with duplicate addresses. If recent leases exhaust the
-// Pod CIDR, it first waits until their sandboxes have appeared or cannot be starting any more.
+// Apply restores and frees leases, and then stops the sandboxes that are detached or have duplicate addresses. If
+// recent leases exhaust the Pod CIDR, it first waits until their sandboxes have appeared or cannot be starting any
+// more.
 func (l Leases) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	var s leaseSurvey
 	var f LeaseFaults
@@ -182,7 +193,7 @@ func (l Leases) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	if err := l.rewrite(ctx, env, s, f); err != nil {
 		return fmt.Errorf("repairing the address leases in %s: %w", l.dir(), err)
 	}
-	for _, d := range f.Duplicates {
+	for _, d := range slices.Concat(f.Duplicates, f.Detached) {
 		if err := container.StopSandbox(ctx, env, d.Sandbox); err != nil {
 			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", d.Pod, err)}
 		}

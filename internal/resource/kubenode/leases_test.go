@@ -158,3 +158,28 @@ func TestFlannelFileIsRewritten(t *testing.T) {
 		t.Errorf("missing file: %q; truncated file: %q", missing, truncated)
 	}
 }
+
+func TestDetachedPodsRestart(t *testing.T) {
+	a, m, env, api := joinedMachine(t, nil)
+	a.Put(reregistered)
+	pods := []string{"attached=10.244.5.2", "stopping=10.244.5.3", "detached=10.244.5.4"}
+	m.SetRuntime(runtimeWith(pods...))
+	for _, pod := range pods {
+		name, address, _ := strings.Cut(pod, "=")
+		resourcetest.WriteFile(t, env, leaseDir+address, name+"\r\neth0")
+		resourcetest.WriteFile(t, env, "/var/lib/cni/results/cbr0-"+name+"-eth0", fmt.Sprintf(`{"containerId": %q,
+"networkName": "cbr0", "result": {"interfaces": [{"name": "cni0"}, {"name": "veth%[1]s"}, {"name": "eth0"}]}}`, name))
+	}
+	resourcetest.WriteFile(t, env, "/sys/class/net/vethattached/master", "")
+	resourcetest.WriteFile(t, env, "/sys/class/net/vethdetached/mtu", "")
+	var stopped []string
+	m.SetProgram("crictl", func(_ context.Context, c resource.Command) (resource.Output, error) {
+		stopped = append(stopped, c.Args[len(c.Args)-1])
+		m.SetRuntime(runtimeWith(pods[:2]...))
+		return resource.Output{}, nil
+	})
+	resourcetest.Settled(t, kubenode.Leases{Node: "m1", API: api, Network: "cbr0"}, env)
+	if !slices.Equal(stopped, []string{"detached"}) {
+		t.Errorf("the stopped sandboxes are %q", stopped)
+	}
+}

@@ -1,0 +1,31 @@
+package container
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// DetachedSandboxes returns the IDs of the sandboxes that the bridge plugin connected to a CNI network, and whose
+// interface is no longer a port of any bridge. Deleting the bridge has that effect, and the plugin connects only new
+// sandboxes to the next one.
+func DetachedSandboxes(env *resource.Env, network string) map[string]bool {
+	detached := map[string]bool{}
+	for _, a := range cachedAttachments(env) {
+		// The bridge plugin reports the bridge, the host's end of the veth pair, and the Pod's end.
+		var result struct{ Interfaces []struct{ Name string } }
+		if a.Network != network || json.Unmarshal(a.Result, &result) != nil || len(result.Interfaces) < 3 ||
+			!strings.HasPrefix(result.Interfaces[1].Name, "veth") {
+			continue
+		}
+		link := "/sys/class/net/" + result.Interfaces[1].Name
+		_, noMaster := env.Files.Stat(link + "/master")
+		if _, err := env.Files.Stat(link); err == nil && errors.Is(noMaster, fs.ErrNotExist) {
+			detached[a.Sandbox] = true
+		}
+	}
+	return detached
+}
