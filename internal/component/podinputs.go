@@ -2,20 +2,22 @@ package component
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // Inputs returns the resource that restarts the program's static Pod when its files change although its manifest does
 // not. The argument runs is the probe of that manifest.
-func (o Options) Inputs(c *cluster.Cluster, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) container.PodInputs {
-	r := container.InputsOf(pod)
+func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) container.PodInputs {
+	c, r := in.Cluster, container.InputsOf(pod)
 	r.Digest = runs.(container.StaticPodRuns).Digest
 	for _, required := range o.Required(c, h, pod.Name) {
 		r.HostFiles = append(r.HostFiles, required.(files.Required).Path)
@@ -29,5 +31,31 @@ func (o Options) Inputs(c *cluster.Cluster, h v1alpha1.Host, pod corev1.Pod, run
 	for _, f := range users {
 		r.RestartOn = append(r.RestartOn, f.ID())
 	}
+	keys := settledKeys(in.Keys)
+	for _, arg := range pod.Spec.Containers[0].Command {
+		_, file, _ := strings.Cut(arg, "=")
+		if writer, is := keys[file]; is && !slices.Contains(r.HostFiles, file) {
+			r.HostFiles, r.Writers = append(r.HostFiles, file), append(r.Writers, writer)
+		}
+	}
 	return r
+}
+
+// settledKeys returns the key files that static Pods read only at startup, with the resources that write them. If such
+// a file is newer than a Pod, it was restored, and the Pod may have read a wrong version. Keys in the middle of a
+// rotation are omitted, because some stages rewrite them without restarting their readers.
+func settledKeys(keys rotation.State) map[string]resource.ID {
+	settled := func(name rotation.Name) bool {
+		return len(keys.Former[name.Path()]) == 0 || keys.Key(name).Stage.Reached(rotation.Retiring)
+	}
+	writers := map[string]resource.ID{}
+	if settled(rotation.Etcd) {
+		writers[rotation.Etcd.Path()] = credential.CA{Name: rotation.Etcd.CA()}.ID()
+	}
+	if settled(rotation.ServiceAccounts) {
+		for _, file := range []string{credential.ServiceAccountKey, credential.ServiceAccountPublic} {
+			writers[file] = credential.SharedFile{Path: file}.ID()
+		}
+	}
+	return writers
 }

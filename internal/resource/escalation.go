@@ -18,7 +18,8 @@ type Remediable interface {
 //
 //   - Action and Fix: apply waits, and applies Fix if the probe still fails.
 //   - Action alone: a resource of the probe's step observes the same fault, so an ordinary change repairs it.
-//   - Advice alone: apply cannot repair the fault.
+//   - Advice alone: apply cannot repair the fault. A Routine Fix that stops nothing may accompany the advice, to
+//     shorten the wait after another change has removed the cause.
 type Escalation struct {
 	// Action describes what apply does, as an imperative: "restart kubelet.service".
 	Action string

@@ -106,6 +106,13 @@ type PlannedOnly interface {
 	PlannedOnly()
 }
 
+// Downstream is a PlannedOnly resource whose process reads files that earlier steps on its host write. Its restart can
+// be observed only after those steps have run, so the plan predicts it.
+type Downstream interface {
+	// Upstream returns the unit or manifest that defines the process, and the resources that write the files.
+	Upstream() (process ID, writers []ID)
+}
+
 // Remembered reports whether a host records a resource, either to undo it or to apply it again when one of its inputs
 // is removed.
 func Remembered(r Resource) bool {

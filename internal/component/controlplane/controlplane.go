@@ -201,7 +201,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 		if err != nil {
 			return plan.Step{}, err
 		}
-		inputs := component.OptionsOf(c, pod.Name).Inputs(c, h, pod, runs)
+		inputs := component.OptionsOf(c, pod.Name).Inputs(in, h, pod, runs)
 		copies := container.ManifestCopies{Manifest: manifest.Path}
 		if pod.Name == apiServer {
 			for _, file := range settings {

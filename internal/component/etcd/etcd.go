@@ -216,7 +216,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
-	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Cluster, h, spec, runs))
+	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runs))
 	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path})
 	return s, nil

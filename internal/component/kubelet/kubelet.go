@@ -209,7 +209,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 	list = append(list,
 		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)},
-		systemd.Inputs{Unit: unit, Files: []string{program.Path}},
+		systemd.Inputs{Unit: unit, Files: []string{program.Path}, Writers: []resource.ID{program.ID()}},
 		files.NewFile(facts.KubeletVersionFile, in.Bundle.Kubernetes+"\n"))
 	if joined != nil {
 		list = append(list, joined)

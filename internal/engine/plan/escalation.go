@@ -41,9 +41,9 @@ func (s *StepChange) escalations() []Escalation {
 		x := resource.EscalationOf(p, why)
 		e := Escalation{Probe: p.ID()}
 		switch {
-		case x.Fix == nil && x.Action == "" && x.Advice != "" && why != "" && len(s.Changes) == 0:
+		case x.Action == "" && x.Advice != "" && why != "" && len(s.Changes) == 0:
 			e.Advice = x.AdviceAfterPlan()
-		case x.Fix == nil:
+		case x.Fix == nil, x.Action == "":
 			continue
 		case x.Routine && (why != "" || len(s.Changes) > 0), why != "" && !s.starts(x.Restarts):
 			e.Action, e.AfterSeconds, e.Disturbs, e.Fix = x.Action, int(x.After.Seconds()), !x.Routine, x.Fix.ID()
@@ -99,7 +99,7 @@ func (s *StepChange) Planned() Step {
 	step := s.Step
 	step.Resources = slices.DeleteFunc(slices.Clone(step.Resources), func(r resource.Resource) bool {
 		_, only := r.(resource.PlannedOnly)
-		return only && !slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+		return only && !s.changes(r.ID())
 	})
 	return step
 }

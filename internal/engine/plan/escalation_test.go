@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -68,5 +69,34 @@ func TestRestartsMustBeAnnounced(t *testing.T) {
 		Changes: []plan.ResourceChange{{Resource: b.ID()}}}
 	if got := s.Planned().Resources; len(got) != 2 || got[0].ID() != b.ID() {
 		t.Errorf("the step applies %v", got)
+	}
+}
+
+func TestRestartsAfterOtherStepsArePredicted(t *testing.T) {
+	const name = "kubelet.service"
+	program := files.Program{Name: "kubernetes", Blob: "b"}
+	steps := []plan.Step{{StepID: id("m1", "programs"), Resources: []resource.Resource{program}},
+		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{
+			systemd.Unit{Name: name, Active: true, Enabled: true},
+			systemd.Inputs{Unit: name, Writers: []resource.ID{program.ID()}}}}}
+	for what, c := range map[string]struct {
+		program, unit resource.Observed
+		restarts      bool
+	}{
+		"the binary is replaced": {present("type", "file"), runs(), true},
+		"only its mode changes":  {present("type", "file", "blob", "b"), runs(), false},
+		"the unit starts anyway": {present("type", "file"), present("active", "failed", "enabled", "enabled"), false},
+	} {
+		o := plan.Observation{Resources: map[string]resource.Observed{program.ID().String(): c.program,
+			"unit " + name: c.unit}}
+		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
+			Found: compared(steps, map[string]plan.Observation{"m1": o})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := p.Steps[len(p.Steps)-1]
+		if got := last.Disturbs() && len(last.Planned().Resources) == 2; got != c.restarts {
+			t.Errorf("%s: the plan is\n%s", what, text(t, p, plan.TextOptions{}))
+		}
 	}
 }

@@ -135,8 +135,12 @@ type Comparison struct {
 // Compare compares the steps of a host with the state observed on that host.
 func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 	d := Difference{removals: o.Removals, running: o.Running}
-	for _, s := range steps {
-		c := compare(s, o)
+	compared := make([]StepChange, len(steps))
+	for i, s := range steps {
+		compared[i] = compare(s, o)
+	}
+	predictRestarts(compared, o)
+	for _, c := range compared {
 		all.share(c.Changes)
 		if c.Work() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
 			d.steps = append(d.steps, c)

@@ -14,7 +14,12 @@ import (
 func RestartHung(name, url string) resource.Escalation {
 	return resource.Escalation{Action: "restart " + name + " if its process hangs",
 		Fix: HungPodRestarted{Name: name, URL: url}, After: timing.Patience,
-		Restarts: resource.ID{Kind: "file", Name: staticPodsDir + "/" + name + ".yaml"}}
+		Restarts: manifestID(name)}
+}
+
+// manifestID returns the ID of a static Pod's manifest.
+func manifestID(name string) resource.ID {
+	return resource.ID{Kind: "file", Name: staticPodsDir + "/" + name + ".yaml"}
 }
 
 // HungPodRestarted kills the container of a static Pod whose process hangs, and the kubelet starts a new one. It is an

@@ -26,8 +26,10 @@ type PodInputs struct {
 	// Mounts lists the files and directories that the Pod mounts at their host paths. A mount keeps the old version
 	// when its source is replaced.
 	Mounts []string `json:"mounts,omitempty"`
-	// HostFiles lists the files in those mounts that users maintain on the host, and may edit in place.
+	// HostFiles lists the files in those mounts that the Pod reads at startup, and whose content no digest covers.
+	// Writers lists the resources of earlier steps that write some of them.
 	HostFiles []string `json:"hostFiles,omitempty"`
+	Writers []resource.ID `json:"-"`
 	// AuditLog is the path of the audit log, if the Pod writes one.
 	AuditLog string `json:"auditLog,omitempty"`
 	// RestartOn lists the files in the same step that the manifest's digest covers. If one differs although the
@@ -64,6 +66,9 @@ func (r PodInputs) ID() resource.ID { return resource.ID{Kind: "pod-inputs", Nam
 
 // PlannedOnly marks the restart as one that the plan must show, so that it is subject to the quorum check.
 func (PodInputs) PlannedOnly() {}
+
+// Upstream implements resource.Downstream.
+func (r PodInputs) Upstream() (resource.ID, []resource.ID) { return manifestID(r.Name), r.Writers }
 
 // current returns the Pod's container if it runs with the current manifest, or else nil.
 func (r PodInputs) current(ctx context.Context, env *resource.Env) (*runningContainer, error) {

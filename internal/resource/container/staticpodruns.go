@@ -42,7 +42,8 @@ func (p StaticPodRuns) Escalation(why string) resource.Escalation {
 	case strings.HasSuffix(why, MaybeNoImage):
 		return resource.Escalation{Action: "load any missing image"}
 	case strings.HasPrefix(why, "container "):
-		return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + resource.SeePlan}
+		return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + resource.SeePlan,
+			Fix: BackOffEnded{Name: p.Name}, After: 10 * time.Second, Routine: true}
 	}
 	// When the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have exited.
 	return resource.Escalation{Action: "restart the kubelet if it has not started " + p.Name,

@@ -70,7 +70,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.HungPodRestarted{}, container.PodInputs{}, container.ResolverCopies{}, systemd.Inputs{},
 	container.Calico{}, container.CalicoAddresses{},
 	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{}, checkpoint.Readable{},
-	container.RuntimeRestarted{}, containerd.StoreRebuilt{},
+	container.RuntimeRestarted{}, container.BackOffEnded{}, containerd.StoreRebuilt{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},

@@ -15,6 +15,8 @@ import (
 type Inputs struct {
 	Unit  string   `json:"unit"`
 	Files []string `json:"files,omitempty"`
+	// Writers lists the resources of earlier steps that write some of the files.
+	Writers []resource.ID `json:"-"`
 }
 
 // ID identifies the resource by the unit's name.
@@ -22,6 +24,9 @@ func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name:
 
 // PlannedOnly marks the restart as one that the plan must show.
 func (Inputs) PlannedOnly() {}
+
+// Upstream implements resource.Downstream.
+func (r Inputs) Upstream() (resource.ID, []resource.ID) { return Unit{Name: r.Unit}.ID(), r.Writers }
 
 // Observe sets the value "modified" to the files that are newer than the process.
 func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
