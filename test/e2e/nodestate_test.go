@@ -29,8 +29,10 @@ func TestNodeState(t *testing.T) {
 	o.createOnWorker(t, "older")
 	o.awaitStarted(t, "older")
 	o.inSequence(t, part{"leaked leases", o.leakLeases}, part{"lost leases", o.loseLeases},
-		part{"corrupt images", o.corruptImages}, part{"hung containerd", o.hangContainerd},
-		part{"corrupt store", o.corruptWorkerStore}, part{"corrupt control plane store", o.corruptControlPlaneStore})
+		part{"deleted bridge", o.deleteBridge}, part{"corrupt images", o.corruptImages},
+		part{"hung containerd", o.hangContainerd},
+		part{"corrupt store", o.corruptWorkerStore}, part{"deleted database", o.deleteDatabase},
+		part{"corrupt control plane store", o.corruptControlPlaneStore})
 }
 
 func (o operator) createOnWorker(t *testing.T, pod string) {
@@ -133,6 +135,19 @@ func (o operator) loseLeases(t *testing.T) {
 	o.worksAgain(t, "after-leases")
 }
 
+// deleteBridge deletes cni0, which disconnects the running Pods.
+func (o operator) deleteBridge(t *testing.T) {
+	const sandbox = "crictl pods -q --state ready --name older"
+	before := o.on(t, "m2", sandbox)
+	o.on(t, "m2", "ip link delete cni0")
+	o.awaitHealth(t, false, "the bridge cni0 was deleted", "to restart these Pods")
+	o.must(t, "apply", "--yes")
+	if o.on(t, "m2", sandbox) == before {
+		t.Error("the disconnected Pod was not restarted")
+	}
+	o.worksAgain(t, "after-bridge")
+}
+
 // corruptImages deletes the program of the sandbox image, and truncates the manifest of another image.
 func (o operator) corruptImages(t *testing.T) {
 	o.on(t, "m2", "find "+snapshotterDir+"/snapshots -type f -name pause -print -delete | grep -q pause")
@@ -179,6 +194,17 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 	o.testserver(t, "m2")
 	o.awaitStarted(t, "older")
 	o.worksAgain(t, "after-store")
+}
+
+// deleteDatabase deletes meta.db. containerd starts without an error, but no longer knows the running Pods.
+func (o operator) deleteDatabase(t *testing.T) {
+	o.on(t, "m2", "systemctl stop containerd && rm "+containerdRoot+"/io.containerd.metadata.v1.bolt/meta.db && "+
+		"systemctl start containerd")
+	o.awaitHealth(t, false, "the store of containerd is corrupt", "has forgotten Pods that still run")
+	o.must(t, "apply", "--yes", "--force")
+	o.on(t, "m2", "! pgrep -x testserver")
+	o.testserver(t, "m2")
+	o.worksAgain(t, "after-database")
 }
 
 // corruptControlPlaneStore damages the snapshotter's database on a host that has only the bundle's images.

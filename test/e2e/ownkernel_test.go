@@ -60,6 +60,11 @@ func TestOwnKernel(t *testing.T) {
 	checkKernelSettings(t, "after apply")
 	checkFirewallPorts(t, "after apply", firewall)
 	checkClockSynced(t, timeIsRight)
+	shell(t, "systemctl kill --signal=STOP kubewright-chrony")
+	repair := o.run(t, "apply", "--yes")
+	if mentions(t, repair.stdout+repair.stderr, ": restart kubewright-chrony.service"); repair.code != 0 {
+		t.Errorf("apply does not repair a suspended chrony:\n%s%s", repair.stdout, repair.stderr)
+	}
 	checkUlimits(t, o)
 	checkContainerConfinement(t, o)
 

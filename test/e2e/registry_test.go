@@ -307,6 +307,9 @@ func TestRegistryIsKept(t *testing.T) {
 	o.on(t, "m2", "systemctl start kubewright-registry-gc")
 	o.succeedsSoon(t, "m2", "systemctl is-active kubewright-registry")
 
+	o.repairedByApply(t, []damage{{"m2", "systemctl kill --signal=STOP kubewright-registry",
+		"kubewright-registry.service is suspended", `Run "kubewright apply" to restart kubewright-registry.service`}})
+
 	wants("/srv/moved") // the images survive only if the hosts restart one at a time
 	o.must(t, "apply", "--yes")
 	u.checkTags(t, at, tags)

@@ -26,7 +26,7 @@ func TestRepairs(t *testing.T) {
 	f.machines(t, "up", "--count", "4")
 	o := newOperator(t, f, "")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1 m2 m3", "m4")+fmt.Sprintf(
-		"endpoint: {kind: keepalived, address: %s}\n", o.virtualIP(t))+
+		"endpoint: {kind: keepalived, address: %s, local: true}\n", o.virtualIP(t))+
 		"addons: {metricsServer: {disabled: true}, nodeLocalDNS: {enabled: true}}\n")
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")
@@ -47,7 +47,8 @@ func TestRepairs(t *testing.T) {
 				apply + "restart kubelet.service"},
 			suspendUnit("m2", "kubewright-endpoint.service"), suspendUnit("m3", "kubewright-endpoint-address.service"),
 			suspendUnit("m1", "kubewright-dns-cache.service"))},
-		part{"suspended static Pods", repairs(suspendPod("m1", "kube-scheduler"),
+		part{"suspended static Pods and local proxy", repairs(suspendPod("m1", "kube-scheduler"),
+			suspendUnit("m4", "kubewright-endpoint.service"),
 			suspendPod("m2", "kube-controller-manager"), suspendPod("m3", "kube-apiserver"))},
 		part{"suspended etcd", repairs(suspendPod("m3", "etcd"))},
 		part{"stopped services and lost rules", repairs(
