@@ -26,16 +26,16 @@ func newImport() *cobra.Command {
 	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
-		Short: "Convert an RKE, kubeadm, k0sctl or kubespray configuration",
-		Long: `Converts an RKE cluster.yml, a kubeadm configuration, a k0sctl.yaml or a kubespray inventory to a
-cluster file (default cluster.yaml). Each key in SOURCE is either converted, or reported with its line number and
-the reason. Secrets are never copied.
+		Short: "Convert an RKE, kubeadm, k0sctl, kubespray or KubeKey configuration",
+		Long: `Converts an RKE cluster.yml, a kubeadm configuration, a k0sctl.yaml, a kubespray inventory or a
+KubeKey config-sample.yaml to a cluster file (default cluster.yaml). Each key in SOURCE is either converted, or
+reported with its line number and the reason. Secrets are never copied.
 
 This command only converts a file. It connects to no host and does not adopt a running cluster: "kubewright apply"
 builds a new cluster, so check whether the hosts still run the old one.
 
-For an inventory, the group_vars and host_vars directories next to it are also read. A kubeadm configuration does
-not list all hosts, so pass them with --control-plane and --worker.
+For an inventory, the group_vars and host_vars directories next to it are also read. A kubeadm or k0s configuration
+does not list all hosts, so pass them with --control-plane and --worker.
 
 An existing file is never overwritten. Use - for standard input or standard output. Exits with 1 if the file was
 written but does not yet pass "kubewright validate".`,
@@ -78,8 +78,10 @@ written but does not yet pass "kubewright validate".`,
 	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
 	f.StringVar(&in.Name, "name", "", "cluster name (default: from the source)")
 	f.StringVar(&in.User, "user", "", "SSH user (default: from the source)")
-	f.StringSliceVar(&planes, "control-plane", nil, "for kubeadm: control plane hosts, as [NAME=][USER@]ADDRESS[:PORT]")
-	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: worker hosts, in the same form as --control-plane")
+	f.StringSliceVar(&planes, "control-plane", nil,
+		"for kubeadm and k0s: control plane hosts, as [NAME=][USER@]ADDRESS[:PORT]")
+	f.StringSliceVar(&workers, "worker", nil,
+		"for kubeadm and k0s: worker hosts, in the same form as --control-plane")
 	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
 	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))

@@ -23,7 +23,7 @@ func importSample(t *testing.T, name string) string {
 func TestImport(t *testing.T) {
 	source := importSample(t, "kubespray-ini/inventory.ini")
 	out, err := runCLI("import", source, "--name", "prod")
-	for _, want := range []string{"does not adopt a running cluster", "k8s-cluster.yml:3: dns_domain"} {
+	for _, want := range []string{"does not adopt a running cluster", "k8s-cluster.yml:17: helm_enabled"} {
 		if err != nil || !strings.Contains(out, want) {
 			t.Fatalf("%v; want %q in\n%s", err, want, out)
 		}
@@ -56,9 +56,9 @@ func TestImport(t *testing.T) {
 
 func TestImportOfTooLittle(t *testing.T) {
 	source := importSample(t, "kubeadm-v1beta4/kubeadm.yaml")
-	_, err := runCLI("import", source, "--control-plane", "192.0.2.11,192.0.2.12")
+	_, err := runCLI("import", source, "--worker", "10.32.0.1")
 	if err == nil || exitCode(err) != exitFailed {
-		t.Errorf("with two etcd members: %v", err)
+		t.Errorf("with a host in the Pod CIDR: %v", err)
 	}
 	if _, err := os.Stat("cluster.yaml"); err != nil {
 		t.Error(err)

@@ -22,6 +22,9 @@ type field struct {
 	value any     // a string, a bool or a number
 	from  []*node // the source keys that it came from
 	note  string  // added to the report if the field is written
+
+	removedFor string // why the field was removed
+	ifUnknown  string // the reason to report if validation does not know the field
 }
 
 // child returns the struct field, map entry or list item with the given name, creating it if necessary. It panics if
@@ -186,12 +189,24 @@ func (f *field) remove(reason string) (fromSource bool) {
 	for _, n := range f.from {
 		n.refuse("%s", reason)
 	}
-	fromSource = len(f.from) > 0
+	fromSource, f.removedFor = len(f.from) > 0, reason
 	for _, k := range f.kids {
 		fromSource = k.remove(reason) || fromSource
 	}
 	f.value, f.from = nil, nil
 	return fromSource
+}
+
+// discard deletes a field from the output. Unlike with remove, a source key that other fields came from still counts as
+// carried over.
+func (f *field) discard(o Outcome, reason string) {
+	for _, n := range f.from {
+		n.explain(o, reason)
+	}
+	for _, k := range f.kids {
+		k.discard(o, reason)
+	}
+	f.value, f.from = nil, nil
 }
 
 // absorb merges another field with the same value into f and removes the other field.

@@ -2,6 +2,9 @@ package importer
 
 import (
 	"cmp"
+	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -77,6 +80,10 @@ const (
 	flagGone = "supported versions of Kubernetes no longer have this flag"
 	perNode  = "node-labels register-with-taints node-ip hostname-override"
 	notOwn   = "Kubewright configures the kubelet's files, container runtime and credentials itself"
+
+	servingCertificates = "kubelets always get serving certificates, and renew them"
+	alwaysPull          = "AlwaysPullImages would keep the Pods with bundled images from starting; serve those from a " +
+		"registry with \"kubewright bundle push\", then add it to apiServer.extraArgs.enable-admission-plugins"
 )
 
 // extraArgs returns the action for a component's flags. rules map the flags that have dedicated fields, and the rest go
@@ -85,6 +92,11 @@ func extraArgs(component string, rules ...rule) action {
 	return flags(append(rules,
 		rule{"port address insecure-port insecure-bind-address logtostderr alsologtostderr log-dir log-file",
 			notCarried(flagGone)},
+		rule{"feature-gates", func(f *field, n *node) {
+			for _, gate := range n.items() {
+				f.at(component + ".extraArgs.feature-gates[]").take(gate)
+			}
+		}},
 		rule{"cloud-config", notCarried(forTheCloud)},
 		rule{"*", func(f *field, n *node) { f.at(component + ".extraArgs").child(n.name).take(n) }})...)
 }
@@ -97,16 +109,25 @@ func apiServerFlags() action {
 		rule{"audit-log-maxbackup", to("audit.maxBackup")},
 		rule{"audit-log-maxsize", to("audit.maxSize")},
 		rule{"audit-policy-file", notCarried(auditPolicy)},
-		rule{"enable-admission-plugins", admissionPlugins},
+		rule{"enable-admission-plugins", admissionPlugins("enable")},
+		rule{"disable-admission-plugins", admissionPlugins("disable")},
 		rule{"cloud-provider", cloudProvider()})
 }
 
-func admissionPlugins(f *field, n *node) {
-	for _, plugin := range n.items() {
-		if plugin.peek() == "PodSecurityPolicy" {
-			plugin.refuse(noPSP)
-		} else {
-			f.at("apiServer.extraArgs.enable-admission-plugins[]").take(plugin)
+// admissionPlugins returns the action for the list of admission plugins to "enable" or to "disable".
+func admissionPlugins(verb string) action {
+	return func(f *field, n *node) {
+		for _, plugin := range n.items() {
+			switch problem := admissionPluginProblem(plugin.peek()); {
+			case problem != "" && verb == "disable":
+				plugin.explain(NotNeeded, "this admission plugin was removed from Kubernetes")
+			case problem != "":
+				plugin.refuse("%s", problem)
+			case plugin.peek() == "AlwaysPullImages" && verb == "enable":
+				plugin.refuse(alwaysPull)
+			default:
+				f.at("apiServer.extraArgs." + verb + "-admission-plugins[]").take(plugin)
+			}
 		}
 	}
 }
@@ -127,8 +148,7 @@ func etcdFlags() action {
 		rule{"data-dir", to("etcd.dataDir")},
 		rule{"quota-backend-bytes", to("etcd.quota")},
 		rule{"auto-compaction-mode", to("etcd.compactionMode")},
-		rule{"auto-compaction-retention", compactionRetention},
-		rule{"enable-v2 experimental-*", notCarried("etcd 3.7 no longer has this flag; see its --feature-gates")})
+		rule{"auto-compaction-retention", compactionRetention})
 }
 
 // compactionRetention appends "h" to a plain number, which etcd interprets as hours, unless the compaction mode is
@@ -159,7 +179,12 @@ func kubeletFlags() action {
 		rule{"eviction-hard", to("kubelet.evictionHard")},
 		rule{"enforce-node-allocatable", to("kubelet.enforceNodeAllocatable")},
 		rule{"cluster-domain", to("network.dnsDomain")},
-		rule{"cluster-dns", notCarried(clusterDNS)},
+		rule{"cluster-dns", to("kubelet.clusterDNS")},
+		rule{"provider-id", to("kubelet.config.providerID")},
+		rule{"anonymous-auth", to("kubelet.config.authentication.anonymous.enabled")},
+		rule{"authentication-token-webhook", to("kubelet.config.authentication.webhook.enabled")},
+		rule{"authorization-mode", to("kubelet.config.authorization.mode")},
+		rule{"rotate-server-certificates", only("true", servingCertificates)},
 		rule{"cloud-provider", cloudProvider()},
 		rule{"v", to("kubelet.config.logging.verbosity")},
 		rule{"image-gc-high-threshold", to("kubelet.config.imageGCHighThresholdPercent")},
@@ -203,13 +228,67 @@ func configField(component, shape string) action {
 			}
 			parts[i] = strings.ToUpper(parts[i][:1]) + parts[i][1:]
 		}
-		f.at(component + ".config." + strings.Join(parts, "") + shape).take(n)
+		target := f.at(component + ".config." + strings.Join(parts, "") + shape)
+		target.ifUnknown = "the importer knows no configuration field for this flag: if there is one, set it in " +
+			component + ".config"
+		program := cases{"kubelet": "kubelet", "kubeProxy": "kube-proxy"}[component]
+		if upstream()[upstreamName{program, n.name}] == nil {
+			target.ifUnknown = program + " has no such flag in any supported version: it was removed, or is misspelled"
+		}
+		target.take(n)
 	}
 }
 
 // config returns an action that copies a key to the field with the same name in a component's configuration.
 func config(component string) action {
-	return func(f *field, n *node) { f.at(component + ".config").child(n.name).take(n) }
+	return func(f *field, n *node) {
+		if ignoreUnset(n); !n.ignored {
+			f.at(component + ".config").child(n.name).take(n)
+		}
+	}
+}
+
+// ignoreUnset hides the zeros that kubeadm and k0s print for fields that are not set. In a cluster file they would
+// override Kubewright's defaults, such as the time for a graceful node shutdown.
+func ignoreUnset(n *node) {
+	zeroMatters := n.name == "tcpEstablishedTimeout" || n.name == "tcpCloseWaitTimeout"
+	if n.peek() == "0s" && !zeroMatters || n.peek() == "0" &&
+		slices.Contains([]string{"flushFrequency", "infoBufferSize", "verbosity", "burst", "qps"}, n.name) {
+		n.ignored = true
+		n.explain(NotNeeded, zeroIsDefault)
+	}
+	for _, k := range n.children() {
+		ignoreUnset(k)
+	}
+}
+
+func kubeProxyConfiguration() action {
+	return in(rule{"apiVersion kind", notNeeded(isFormat)}, rule{"mode", to("kubeProxy.mode")},
+		rule{"clusterCIDR", to("network.podRanges")}, rule{"*", config("kubeProxy")})
+}
+
+// gateSections lists the sections of the cluster file that accept Kubernetes feature gates.
+var gateSections = []string{"apiServer", "controllerManager", "scheduler", "kubelet", "kubeProxy"}
+
+// featureGate sets a feature gate in sections of the cluster file. value is the node with true or false, and from are
+// all source keys of the gate.
+func featureGate(f *field, name string, value *node, sections []string, from ...*node) {
+	on, ok := parseBool(value.peek())
+	if !ok || name == "" {
+		for _, n := range from {
+			n.refuse("%s", cmp.Or(n.withheld(), "expected a feature gate with true or false"))
+		}
+		return
+	}
+	for _, section := range sections {
+		if section == "kubelet" || section == "kubeProxy" {
+			gate := f.at(section + ".config.featureGates{}").child(name)
+			gate.typ = reflect.TypeFor[bool]()
+			gate.set(strconv.FormatBool(on), from...)
+		} else {
+			f.at(section+".extraArgs.feature-gates[]").set(name+"="+strconv.FormatBool(on), from...)
+		}
+	}
 }
 
 func kubeletConfiguration() action {
@@ -218,7 +297,7 @@ func kubeletConfiguration() action {
 		rule{"maxPods systemReserved kubeReserved evictionHard enforceNodeAllocatable",
 			func(f *field, n *node) { f.at("kubelet").child(n.name).take(n) }},
 		rule{"clusterDomain", to("network.dnsDomain")},
-		rule{"clusterDNS", notCarried(clusterDNS)},
+		rule{"clusterDNS", to("kubelet.clusterDNS")},
 		rule{"cgroupDriver", only("systemd", "Kubewright uses the systemd cgroup driver")},
 		rule{"*", config("kubelet")})
 	return func(f *field, n *node) {

@@ -25,13 +25,17 @@ func nodeName(text string) string {
 	return ""
 }
 
+const renamedHosts = "Host names were changed to valid Node names: lower case, with hyphens for underscores."
+
 func hostName(h *field, n *node) {
 	switch text, ok := n.text(); {
 	case !ok:
 	case nodeName(text) == "":
 		n.refuse("not a valid host name, so the host is named after its address or role")
 	default:
-		h.at("name").set(nodeName(text), n)
+		if h.at("name").set(nodeName(text), n); nodeName(text) != text {
+			h.at("name").note = renamedHosts
+		}
 	}
 }
 
@@ -141,9 +145,29 @@ func (n *node) fingerprint() string {
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
+func (c *conversion) hostsFromFlags() {
+	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
+		h := c.file.at("hosts").child(given.Address)
+		if h.at("address").set(given.Address); given.Name != "" {
+			h.at("name").set(given.Name)
+		}
+		if given.User != "" {
+			h.at("ssh.user").set(given.User)
+		}
+		if given.Port != 0 {
+			h.at("ssh.port").set(strconv.Itoa(given.Port))
+		}
+		if i < len(c.ControlPlanes) {
+			h.setAll("roles=control-plane")
+		} else {
+			h.setAll("roles=worker")
+		}
+	}
+}
+
 // finishHosts names the hosts that have no name, and moves SSH settings that all hosts share to the top level.
 func (c *conversion) finishHosts() {
-	hosts := slices.DeleteFunc(slices.Clone(c.file.at("hosts").kids), func(h *field) bool { return !h.isSet() })
+	hosts := c.hosts()
 	taken, numbers := map[string]bool{}, map[string]int{}
 	for _, h := range hosts {
 		taken[h.at("name").String()] = true

@@ -1,5 +1,5 @@
-// Package importer converts the configuration of other installers (RKE, kubeadm, k0sctl, kubespray) to a cluster file.
-// It works only on files and never contacts a host or a running cluster.
+// Package importer converts the configuration of other installers (RKE, kubeadm, k0sctl, kubespray, KubeKey) to a
+// cluster file. It works only on files and never contacts a host or a running cluster.
 //
 // The source is parsed into a tree of nodes, and the cluster file is built as a tree of fields. Each field records the
 // nodes that it came from. Validation then removes the fields that Kubewright rejects. Finally, the report walks the
@@ -7,13 +7,9 @@
 package importer
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"io/fs"
 	"reflect"
-	"slices"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
@@ -30,17 +26,14 @@ type Input struct {
 	Format string
 	// Name and User override the cluster's name and the SSH user of the source.
 	Name, User string
-	// ControlPlanes and Workers are the hosts of a kubeadm configuration, which does not list them. Each needs an
-	// Address, and may have a Name, a User and a Port.
+	// ControlPlanes and Workers are the hosts of a kubeadm or k0s configuration, which does not list them. Each
+	// needs an Address, and may have a Name, a User and a Port.
 	ControlPlanes, Workers []draft.Host
 	// Versions lists the supported Kubernetes versions, newest first.
 	Versions []string
 	// Output is the name of the cluster file, used in messages.
 	Output string
 }
-
-// Formats returns the names of the supported source formats.
-func Formats() []string { return []string{"rke", "kubeadm", "k0sctl", "kubespray"} }
 
 // conversion holds the state of one call to Convert.
 type conversion struct {
@@ -58,13 +51,16 @@ func Convert(in Input) (*Report, error) {
 	if err := c.load(); err != nil {
 		return nil, err
 	}
-	if c.Format != "kubeadm" && len(c.ControlPlanes)+len(c.Workers) > 0 {
-		return nil, fmt.Errorf("%s lists its own hosts: --control-plane and --worker apply only to kubeadm configurations", c.File)
+	if c.listsHosts() && len(c.ControlPlanes)+len(c.Workers) > 0 {
+		return nil, fmt.Errorf("%s lists its own hosts: --control-plane and --worker apply only to kubeadm "+
+			"and k0s configurations", c.File)
 	}
 	c.file.setAll("apiVersion=" + v1alpha1.APIVersion + " kind=" + v1alpha1.Kind)
 	if c.Name != "" {
 		c.file.at("name").set(c.Name)
 	}
+	c.hostsFromFlags()
+	var err error
 	switch c.Format {
 	case "rke":
 		c.rke(c.roots[0])
@@ -73,62 +69,13 @@ func Convert(in Input) (*Report, error) {
 	case "k0sctl":
 		c.k0sctl()
 	case "kubespray":
-		if err := c.kubespray(c.roots[0]); err != nil {
-			return nil, err
-		}
-	}
-	c.finishHosts()
-	c.finishSettings()
-	return c.report()
-}
-
-// load parses the source and determines its format.
-func (c *conversion) load() error {
-	formats := strings.Join(Formats(), ", ")
-	if c.Format != "" && !slices.Contains(Formats(), c.Format) {
-		return fmt.Errorf("--format %q: expected one of %s", c.Format, formats)
-	}
-	text, err := c.decode(c.File, c.Content)
-	switch {
-	case err != nil:
-	case isVault(text):
-		err = fmt.Errorf("%s is encrypted with Ansible Vault; import a decrypted copy", c.File)
-	case cmp.Or(c.Format, "kubespray") == "kubespray" && isINI(text):
-		c.Format = "kubespray"
-		c.roots, err = c.ini(c.File, text)
-	default:
-		c.roots, err = c.yaml(c.File, text)
+		err = c.kubespray(c.roots[0])
+	case "kubekey":
+		err = c.kubekey()
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if len(c.roots) == 0 {
-		return errors.New(c.File + " is empty")
-	}
-	for _, doc := range c.roots {
-		c.Format = cmp.Or(c.Format, detectFormat(doc))
-		if strings.HasPrefix(doc.get("apiVersion").peek(), "kubewright.dev/") {
-			return errors.New(c.File + " is already a Kubewright cluster file")
-		}
-	}
-	if c.Format == "" {
-		return fmt.Errorf("%s: cannot detect the format: found no RKE nodes, no kubeadm or k0sctl apiVersion and "+
-			"no Ansible groups; specify the format with --format (%s)", c.File, formats)
-	}
-	return nil
-}
-
-func detectFormat(doc *node) string {
-	switch group, _, _ := strings.Cut(doc.get("apiVersion").peek(), "/"); {
-	case group == "k0sctl.k0sproject.io":
-		return "k0sctl"
-	case slices.Contains([]string{"kubeadm.k8s.io", "kubelet.config.k8s.io", "kubeproxy.config.k8s.io"}, group):
-		return "kubeadm"
-	case group != "":
-	case len(doc.find("*.hosts")) > 0 || len(doc.find("*.children")) > 0:
-		return "kubespray"
-	case doc.get("nodes") != nil || doc.get("services.kube-api") != nil:
-		return "rke"
-	}
-	return ""
+	c.finish()
+	return c.report()
 }

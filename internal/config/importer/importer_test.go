@@ -31,7 +31,7 @@ func samples(t testing.TB) map[string]Input {
 	all := map[string]Input{}
 	for dir, file := range map[string]string{"rke": "cluster.yml", "rke-minimal": "cluster.yml",
 		"kubeadm-v1beta2": "kubeadm.yaml", "kubeadm-v1beta4": "kubeadm.yaml", "kubespray-ini": "inventory.ini",
-		"kubespray-yaml": "hosts.yaml", "k0sctl": "k0sctl.yaml"} {
+		"kubespray-yaml": "hosts.yaml", "k0sctl": "k0sctl.yaml", "kubekey": "config-sample.yaml"} {
 		content, err := os.ReadFile(filepath.Join("testdata", dir, file))
 		if err != nil {
 			t.Fatal(err)
@@ -161,7 +161,6 @@ func TestIncompleteSources(t *testing.T) {
 		{kubeadm + "localAPIEndpoint: {advertiseAddress: 1.2.3.4}", "hosts"},
 		{"nodes:\n- address: {{ ip }}\n  role: [controlplane]", "hosts[0].address"},
 		{planes + "a ansible_host='{{ x }}'", "hosts[0].address"},
-		{planes + "a\nb", "hosts"},
 		{planes + "a kube_service_addresses=10.0.0.0/11", "network.serviceRanges[0]"},
 	} {
 		if r := convert(t, input(c.text)); len(r.Problems) != 1 || r.Problems[0].Field != c.field {
@@ -208,7 +207,7 @@ func TestValuesKeepTheirMeaning(t *testing.T) {
 	for _, c := range []struct{ text, file, vars, want string }{
 		{inventory, "all.yml", `containerd_registries_mirrors: [{prefix: docker.io, ` +
 			`mirrors: [{host: "https://m.example/v2", skip_verify: true}]}]`, "{host: m.example, insecure: true}"},
-		{inventory, "all.yml", `kube_feature_gates: ["Gate=true"]`, "config: featureGates: Gate: true"},
+		{inventory, "all.yml", `kube_feature_gates: ["AllBeta=true"]`, "config: featureGates: AllBeta: true"},
 		{inventory, "kube_node.yml", "containerd_storage_dir: /data", "is set only for hosts with some roles"},
 		{rke + "private_registries: [{url: r.example/rancher, user: bob, password: x}]", "", "", "username: bob"},
 		{rke + "authentication: {sans: [Api.Example]}", "", "", "extraSANs: [api.example]"},
@@ -241,8 +240,8 @@ func TestTablesNameFieldsThatExist(t *testing.T) {
 		c := &conversion{file: &field{typ: reflect.TypeFor[v1alpha1.Cluster]()}}
 		for f, tables := range map[*field][][]rule{
 			c.file: {c.rkeCluster(), rkeEtcd(), rkeAPIServer(),
-				c.kubeadmCluster(), kubeadmNode(), c.kubespraySettings(nil)},
-			c.file.at("hosts").next(): {rkeNode(), k0sHost()},
+				c.kubeadmCluster(), kubeadmNode(), c.kubespraySettings(nil), c.kubekeySpec(), c.kubekeyKubernetes()},
+			c.file.at("hosts").next(): {rkeNode(), k0sHost(), kubekeyHost()},
 		} {
 			for _, table := range tables {
 				for _, r := range table {

@@ -10,10 +10,10 @@ import (
 // same file.
 func (c *conversion) k0sctl() {
 	for _, doc := range c.roots {
-		switch strings.ToLower(doc.get("kind").peek()) {
-		case "clusterconfig":
+		switch kind := strings.ToLower(doc.get("kind").peek()); {
+		case kind == "clusterconfig" || kind == "cluster" && apiGroup(doc) == "k0s.k0sproject.io":
 			c.k0sConfig(c.file, doc)
-		case "cluster", "":
+		case kind == "cluster" || kind == "":
 			c.k0sHosts(doc.get("spec.hosts").children())
 			apply(c.file, doc,
 				rule{"apiVersion kind", notNeeded(isFormat)},
@@ -25,6 +25,10 @@ func (c *conversion) k0sctl() {
 		default:
 			doc.explain(NotCarried, notAnAddon)
 		}
+	}
+	if !c.listsHosts() && len(c.ControlPlanes) == 0 {
+		c.note("A k0s configuration lists no hosts. Add them to the cluster file, or import again with " +
+			"--control-plane, --worker and --user.")
 	}
 	c.assumeCIDRs("", "10.96.0.0/12")
 	c.assume("network.plugin=flannel network.policy=true", "replaces kube-router, the k0s default, which Kubewright does not support; it also enforces NetworkPolicies")
@@ -55,6 +59,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubelet = args }},
 			rule{"enable-cloud-provider", func(_ *field, n *node) { either("cloudProvider=external", "")(c.file, n) }},
 			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
+			rule{"debug verbose force", notNeeded(ownRollout)},
 			rule{"profile", notCarried(k0sProfiles)},
 			rule{"data-dir kubelet-root-dir", notCarried(ownPaths)})})...)
 		if n.get("role").peek() == "controller" {
@@ -67,7 +72,7 @@ func (c *conversion) k0sHosts(all []*node) {
 	if slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
 		for _, args := range c.shared(hosts, kubelets, func(n *node, why string) {
 			for _, flag := range n.kids {
-				flag.explain(NotCarried, why)
+				flag.refuse("%s", why)
 			}
 		}) {
 			kubeletFlags()(c.file, args)
@@ -108,7 +113,7 @@ func k0sHost() []rule {
 		{"ssh openSSH", notCarried("Kubewright reads SSH options from ~/.ssh/config, and host keys from known_hosts")},
 		{"localhost", notCarried("Kubewright connects to all hosts over SSH: give this host an address")},
 		{"files", notCarried("list them under files, which are copied to hosts by role")},
-		{"hooks", notCarried("Kubewright does not run hook commands on hosts")},
+		{"hooks", notCarried(noHooks)},
 		{"environment", notCarried(noEnv)},
 		{"dataDir kubeletRootDir", notCarried(ownPaths)},
 		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", notNeeded(fromBundle)},
@@ -135,27 +140,63 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 				externalEndpoint(f, n)
 			}
 		}},
-		{"api.sans", to("apiServer.extraSANs")},
+		{"api.sans", subjectNames},
 		{"api.port", to("apiServer.port")},
 		{"api.extraArgs", apiServerFlags()},
-		{"api.address storage.etcd.peerAddress", notCarried(byAddress)},
+		{"api.address storage.etcd.peerAddress", func(_ *field, n *node) {
+			if c.hostAt(n.peek()) != nil {
+				n.explain(NotNeeded, "each host uses its own address")
+			}
+			n.explain(NotCarried, byAddress)
+		}},
+		{"api.ca.expiresAfter", to("certificates.authorityValidity")},
+		{"api.ca.certificatesExpireAfter", to("certificates.validity")},
+		{"storage.etcd.ca.*", unlessDefault("87600h0m0s 8760h0m0s 87600h 8760h",
+			notCarried("certificates.validity and certificates.authorityValidity also apply to etcd"))},
 		{"controllerManager.extraArgs", controllerManagerFlags()},
 		{"scheduler.extraArgs", extraArgs("scheduler")},
 		{"storage.type", only("etcd", "Kubewright supports only etcd as the datastore")},
-		{"storage.kine", notCarried("Kubewright supports only etcd as the datastore")},
+		{"storage.kine", func(_ *field, n *node) {
+			if doc.get("spec.storage.type").peek() == "etcd" {
+				n.explain(NotNeeded, isDisabled)
+			}
+			n.explain(NotCarried, "Kubewright supports only etcd as the datastore")
+		}},
 		{"storage.etcd.extraArgs", etcdFlags()},
 		{"storage.etcd.externalCluster.endpoints", externalEtcd},
 		{"storage.etcd.externalCluster.etcdPrefix", transformed("etcd.external.prefix",
 			func(prefix string) string { return "/" + strings.Trim(prefix, "/") }, "")},
 		{"storage.etcd.externalCluster.*File", notCarried(etcdFiles)},
 		{"workerProfiles", notCarried(k0sProfiles)},
-		{"featureGates", notCarried("set feature-gates in extraArgs, and featureGates in kubelet.config")},
+		{"featureGates", k0sFeatureGates},
+		{"extensions.helm.concurrencyLevel", notNeeded(ownRollout)},
+		{"extensions.storage.type", unlessDefault("external_storage", notCarried(notAnAddon))},
+		{"images.default_pull_policy", unlessDefault("IfNotPresent", notCarried(fromBundle))},
+		{"podSecurityPolicy.defaultPolicy", unlessDefault("00-k0s-privileged", notCarried(noPSP))},
 		{"extensions", notCarried(notAnAddon)},
 		{"images", notCarried(fromBundle)},
 		{"podSecurityPolicy", notCarried(noPSP)},
-		{"installConfig", notCarried(ownPaths)},
-		{"api.k0sApiPort konnectivity telemetry", notNeeded("it configures a k0s component that Kubewright does not use")},
+		{"api.k0sApiPort installConfig konnectivity telemetry",
+			notNeeded("it configures a k0s component that Kubewright does not use")},
 	}...)})
+}
+
+// k0sFeatureGates converts a list of gates. A gate without components applies to all of them.
+func k0sFeatureGates(f *field, n *node) {
+	sectionOf := cases{"kube-apiserver": "apiServer", "kube-controller-manager": "controllerManager",
+		"kube-scheduler": "scheduler", "kubelet": "kubelet", "kube-proxy": "kubeProxy"}
+	for _, gate := range n.children() {
+		from, sections := gate.find("name enabled"), gateSections
+		if components := gate.get("components").items(); len(components) > 0 {
+			sections = nil
+			for _, component := range components {
+				if section := sectionOf[component.peek()]; section != "" {
+					from, sections = append(from, component), append(sections, section)
+				}
+			}
+		}
+		featureGate(f, gate.get("name").peek(), cmp.Or(gate.get("enabled"), &node{raw: "false"}), sections, from...)
+	}
 }
 
 func (c *conversion) k0sNetwork(f *field, n *node) {
@@ -177,7 +218,16 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			rule{"mode", to("kubeProxy.mode")},
 			rule{"extraArgs", kubeProxyFlags()},
 			rule{"*", config("kubeProxy")})},
-		{"kuberouter", notCarried("it configures kube-router, which Kubewright does not support")},
+		{"kuberouter", func(f *field, n *node) {
+			if c.uses("calico") || c.uses("none") {
+				n.explain(NotNeeded, otherPlugin)
+				return
+			}
+			unsupported := notCarried("it configures kube-router, which Kubewright does not support")
+			apply(f, n, rule{"autoMTU hairpin metricsPort", unlessDefault("true Enabled 8080", unsupported)},
+				rule{"mtu", unlessZero(to("network.mtu"))})
+			unsupported(f, n)
+		}},
 		{"calico", func(f *field, n *node) {
 			if !c.uses("calico") {
 				n.explain(NotNeeded, otherPlugin)
@@ -188,9 +238,10 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			encapsulate(f, encapsulation(tunnel, cmp.Or(overlay.peek(), "Always")), mode, overlay)
 			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))},
 				rule{"ipAutodetectionMethod", notCarried(byAddress)},
+				rule{"flexVolumeDriverPath", notNeeded(ownPaths)},
 				rule{"wireguard", only("false", noWireGuard)})
 		}},
-		{"nodeLocalLoadBalancing", notNeeded("each worker runs a local load balancer unless endpoint.kind is set")},
+		{"nodeLocalLoadBalancing", notNeeded(localBalancers)},
 		{"controlPlaneLoadBalancing", ifEnabled(k0sVirtualIP)},
 	}...)
 }

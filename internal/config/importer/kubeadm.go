@@ -1,14 +1,9 @@
 package importer
 
-import (
-	"slices"
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // kubeadm converts kubeadm.k8s.io/v1beta2 to v1beta4 documents, and the kubelet and kube-proxy configurations.
 func (c *conversion) kubeadm() {
-	c.hostsFromFlags()
 	for _, doc := range c.roots {
 		switch kind := doc.get("kind").peek(); kind {
 		case "ClusterConfiguration":
@@ -19,14 +14,17 @@ func (c *conversion) kubeadm() {
 		case "KubeletConfiguration":
 			kubeletConfiguration()(c.file, doc)
 		case "KubeProxyConfiguration":
-			apply(c.file, doc, rule{"apiVersion kind", notNeeded(isFormat)}, rule{"mode", to("kubeProxy.mode")},
-				rule{"clusterCIDR", to("network.podRanges")}, rule{"*", config("kubeProxy")})
+			kubeProxyConfiguration()(c.file, doc)
 		default:
 			doc.explain(NotCarried, "documents of this kind have no equivalent in a cluster file")
 		}
 	}
 	c.assumeCIDRs("", "10.96.0.0/12")
 	c.assume("network.podRanges=10.244.0.0/16", "Kubewright's default; kubeadm has none")
+	if c.file.at("kubeProxy.disabled").isSet() {
+		c.assume("network.plugin=none", "the source disables kube-proxy, so its network plugin, such as Cilium, "+
+			"replaced it. To use flannel or calico instead, also remove kubeProxy.disabled")
+	}
 	c.assume("network.plugin=flannel", "Kubewright's default, which does not enforce NetworkPolicies; kubeadm "+
 		"installs no network plugin. You can also choose calico, or none to install your own")
 	if len(c.ControlPlanes) == 0 {
@@ -35,34 +33,17 @@ func (c *conversion) kubeadm() {
 	}
 }
 
-func (c *conversion) hostsFromFlags() {
-	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
-		h := c.file.at("hosts").child(given.Address)
-		if h.at("address").set(given.Address); given.Name != "" {
-			h.at("name").set(given.Name)
-		}
-		if given.User != "" {
-			h.at("ssh.user").set(given.User)
-		}
-		if given.Port != 0 {
-			h.at("ssh.port").set(strconv.Itoa(given.Port))
-		}
-		if i < len(c.ControlPlanes) {
-			h.setAll("roles=control-plane")
-		} else {
-			h.setAll("roles=worker")
-		}
-	}
-}
-
 // kubeadmHost converts the host-specific settings of an InitConfiguration or JoinConfiguration. If flags list the hosts
 // of that role, it adds no new host and only extends the one with the same name or address.
 func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	name, address := doc.get("nodeRegistration.name"),
 		doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
-	// kubeadm's placeholders
 	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" {
-		address.refuse("this is a placeholder, not a real host address")
+		if isIP(text) {
+			address.explain(NotNeeded, "this is a placeholder, not a real host address")
+		} else if !address.empty() {
+			address.refuse("expected an IP address")
+		}
 		address = nil
 	}
 	hosts, role, flagged := c.file.at("hosts"), "worker", c.Workers
@@ -79,9 +60,22 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		h = hosts.child(address.peek())
 		h.at("address").take(address)
 	}
+	// A document without an address belongs to the host that ran "kubeadm init", or to the only host of its role.
+	if isInit := doc.get("kind").peek() == "InitConfiguration"; h == nil && address == nil &&
+		(len(flagged) == 1 || isInit && len(flagged) > 0) && (name.empty() || flagged[0].Name == "") {
+		h = hosts.byName[flagged[0].Address]
+		c.note("The %s was applied to %s, the first host in --%s.", doc.get("kind").peek(), flagged[0].Address, role)
+	}
 	if h == nil {
+		advice := "import again with --" + role + " NAME=ADDRESS, using this document's name or advertiseAddress"
+		if name.empty() && address == nil {
+			advice = "set the roles, labels and taints in hosts manually"
+			if len(flagged) == 0 {
+				advice = "import again with --" + role + " ADDRESS"
+			}
+		}
 		for _, n := range append(doc.find("nodeRegistration.name nodeRegistration.taints"), address) {
-			n.explain(NotCarried, "its host is not in the cluster file: add it with --"+role+" NAME=ADDRESS")
+			n.explain(NotCarried, "no host matches this document: "+advice)
 		}
 		return
 	}
@@ -125,7 +119,8 @@ func kubeadmNode() []rule {
 		{"skipPhases", func(f *field, n *node) {
 			for _, phase := range n.items() {
 				choose(cases{"addon/kube-proxy": "kubeProxy.disabled=true",
-					"addon/coredns": "addons.coreDNS.disabled=true"},
+					"addon/coredns": "addons.coreDNS.disabled=true",
+					"addon":         "kubeProxy.disabled=true addons.coreDNS.disabled=true", "show-join-command": ""},
 					"Kubewright has no phases to skip")(f, phase)
 			}
 		}},
@@ -172,7 +167,7 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"networking.podSubnet", to("network.podRanges")},
 		{"networking.serviceSubnet", to("network.serviceRanges")},
 		{"networking.dnsDomain", to("network.dnsDomain")},
-		{"apiServer.certSANs", to("apiServer.extraSANs")},
+		{"apiServer.certSANs", subjectNames},
 		{"apiServer.extraArgs", apiServerFlags()},
 		{"controllerManager.extraArgs", controllerManagerFlags()},
 		{"scheduler.extraArgs", extraArgs("scheduler")},
@@ -192,7 +187,7 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"controllerManager.extraVolumes", extraMounts("controllerManager")},
 		{"scheduler.extraVolumes", extraMounts("scheduler")},
 		{"*.extraEnvs etcd.local.extraEnvs", notCarried(noEnv)},
-		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", notCarried(fromBundle)},
+		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", imageSource},
 		{"featureGates", notCarried("these feature gates are specific to kubeadm; set Kubernetes feature gates in extraArgs and kubelet.config")},
 		{"apiServer.timeoutForControlPlane", notNeeded(ownRollout)},
 	}

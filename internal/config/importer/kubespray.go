@@ -60,7 +60,7 @@ func (c *conversion) kubespray(doc *node) error {
 	var common []*node
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		of := append(byName[name], make([]*node, len(hosts)-len(byName[name]))...)
-		common = append(common, c.shared(hosts, of, func(n *node, why string) { n.explain(NotCarried, why) })...)
+		common = append(common, c.shared(hosts, of, func(n *node, why string) { n.refuse("%s", why) })...)
 	}
 	all := slices.Concat(slices.Concat(slices.Collect(maps.Values(inv.vars))...),
 		slices.Concat(slices.Collect(maps.Values(inv.files))...))
@@ -111,7 +111,9 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		return nil, nil
 	}
 	if name := nodeName(h.name); name != "" {
-		f.at("name").set(name, mentions...)
+		if f.at("name").set(name, mentions...); name != h.name {
+			f.at("name").note = renamedHosts
+		}
 	}
 	if vars["ansible_host"] == nil && vars["ansible_ssh_host"] == nil {
 		f.at("address").set(h.name, mentions...)
@@ -142,7 +144,7 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		{"etcd_member_name", notNeeded("etcd members are named after their hosts")},
 		{"node_labels", to("labels")},
 		{"node_taints", taints},
-		{"ansible_*pass ansible_*password", notCarried("Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key")},
+		{"ansible_*pass ansible_*password", notCarried(sshPassword)},
 		{"ansible_ssh_*_args ansible_ssh_args", notCarried("set ssh.bastion, or put the options in ~/.ssh/config")},
 		{"ansible_connection", only("ssh", "Kubewright connects to all hosts over SSH")},
 		{"ansible_group_priority", notCarried("the importer ignores group priorities: check variables that are set in several groups")},
@@ -153,12 +155,16 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 
 func (c *conversion) kubesprayCluster(vars *node) {
 	f := c.file
+	ignoreDisabledAddons(vars)
+	ignoreSampleDefaults(vars)
 	apply(f, vars, c.kubespraySettings(vars)...)
 	c.assumeCIDRs("10.233.64.0/18", "10.233.0.0/18")
 	c.assume("network.plugin=calico", "kubespray's default, kept instead of Kubewright's flannel")
-	if !f.at("kubeProxy.disabled").isSet() {
-		c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
+	if vars.get("kube_network_plugin").peek() == "cilium" {
+		apply(f, vars, rule{"cilium_kube_proxy_replacement", choose(cases{"true": "kubeProxy.disabled=true",
+			"strict": "kubeProxy.disabled=true", "false": "", "partial": ""}, ownPlugin)})
 	}
+	c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
 	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright has no DNS cache by default")
 	if vars.get("ipv6_stack").isTrue() || vars.get("enable_dual_stack_networks").isTrue() {
 		apply(f, vars, rule{"kube_pods_subnet_ipv6", to("network.podRanges")},
@@ -166,26 +172,23 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			rule{"kube_network_node_prefix_ipv6", to("network.nodeMaskIPv6")})
 		if vars.get("kube_pods_subnet_ipv6").peek() == "" {
 			f.setAll("network.podRanges=fd85:ee78:d8a6:8607::1:0/112")
+			c.note("The IPv6 Pod CIDR is kubespray's default.")
 		}
 		if vars.get("kube_service_addresses_ipv6").peek() == "" {
 			f.setAll("network.serviceRanges=fd85:ee78:d8a6:8607::1000/116")
+			c.note("The IPv6 Service CIDR is kubespray's default.")
 		}
 		c.assume("network.nodeMaskIPv6=120", "kubespray's default")
 	} else {
 		apply(f, vars, rule{"kube_*_ipv6", notNeeded("the cluster does not use IPv6")})
 	}
 	if c.uses("calico") {
-		ipip, vxlan := vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode")
-		if cmp.Or(ipip.peek(), "Never") == "Never" {
-			encapsulate(f, encapsulation("vxlan", cmp.Or(vxlan.peek(), "Always")), ipip, vxlan)
-		} else {
-			encapsulate(f, encapsulation("ipip", ipip.peek()), ipip)
-			only("never", "calico_ipip_mode is also set, and Calico can use only one of the two")(f, vxlan)
-		}
+		calicoTunnel(f, vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode"), "Never", "Always")
 		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
 			rule{"calico_veth_mtu calico_mtu", unlessZero(to("network.mtu"))},
+			rule{"nat_outgoing", either("", "network.masquerade=false")},
 			rule{"calico_wireguard_enabled", only("false", noWireGuard)},
-			rule{"calico_*", notCarried("Kubewright configures Calico through network.calico; apply other settings as Calico resources")})
+			rule{"calico_*", notCarried(calicoResources)})
 	}
 	if c.uses("flannel") {
 		apply(f, vars, rule{"flannel_backend_type", to("network.flannel.backend")},
@@ -194,23 +197,21 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	}
 	if vars.get("kube_vip_enabled").isTrue() && vars.get("kube_vip_controlplane_enabled").isTrue() &&
 		vars.get("kube_vip_address").peek() != "" {
-		f.at("endpoint").remove("the virtual IP in kube_vip_address is used as the endpoint instead")
+		const replaced = "the virtual IP in kube_vip_address is used as the endpoint instead"
+		f.at("endpoint").remove(replaced)
+		vars.get("loadbalancer_apiserver").refuse(replaced)
 		f.setAll("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
 		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
 	}
 	c.kubesprayRuntime(vars)
-	plugins := notNeeded(otherPlugin)
-	if c.uses("none") {
-		plugins = notCarried("configure this in the network plugin that you install")
-	}
-	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus") {
-		if on, ok := parseBool(n.peek()); ok && !on {
-			n.explain(NotNeeded, "it is disabled")
-		}
+	if chosen := vars.get("kube_network_plugin").peek(); !c.uses("calico") && chosen != "flannel" {
+		apply(f, vars, rule{cases{"cilium": "cilium_*", "kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
+			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}[chosen],
+			notCarried("it configures a network plugin that Kubewright does not install")})
 	}
 	apply(f, vars,
 		rule{"kube_vip_*", notCarried("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
-		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", plugins},
+		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", notNeeded(otherPlugin)},
 		rule{"helm_* ingress_* metallb_* cert_manager_* dashboard_* argocd_* registry_* local_*_provisioner_* " +
 			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", notCarried(notAnAddon)},
 		rule{"*_version *_repo *_image_tag *_download_url *_checksum* download_*", notCarried(fromBundle)},
@@ -231,7 +232,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 	byRuntime := map[string][]rule{
 		"containerd": {
 			{"containerd_storage_dir", to("runtime.root")},
-			{"containerd_registry_auth", logins("registry", "username")},
+			{"containerd_registry_auth", logins("registry")},
 			{"containerd_registries_mirrors", func(f *field, n *node) {
 				for _, item := range n.children() {
 					if host, ok := item.get("prefix").text(); ok {
@@ -244,19 +245,13 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 			{"containerd_*registr*", notCarried("add it to registries")},
 		},
 		"cri-o": {
-			{"crio_registry_auth", logins("registry", "username")},
+			{"crio_registry_auth", logins("registry")},
 			{"crio_*registr*", notCarried("add it to registries")},
 		},
 		"docker": {
 			{"docker_daemon_graph", to("runtime.root")},
-			{"docker_registry_mirrors", func(f *field, n *node) { to("mirrors")(registry(f, "docker.io", nil), n) }},
-			{"docker_insecure_registries", func(f *field, n *node) {
-				for _, item := range n.items() {
-					if host, ok := item.text(); ok {
-						registry(f, host, item).setAll("insecure=true", item)
-					}
-				}
-			}},
+			{"docker_registry_mirrors", dockerHubMirrors},
+			{"docker_insecure_registries", insecureRegistries},
 		},
 	}
 	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
@@ -270,44 +265,54 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		"scheduler.extraArgs.feature-gates[] kubelet.config.featureGates{} kubeProxy.config.featureGates{}"
 	return []rule{
 		{"kube_version", c.version},
-		{"dns_domain cluster_name", to("network.dnsDomain")},
+		{"dns_domain", to("network.dnsDomain")},
+		{"cluster_name", func(f *field, n *node) {
+			if vars.get("dns_domain").empty() {
+				to("network.dnsDomain")(f, n)
+			}
+			n.explain(NotNeeded, "dns_domain overrides it as the DNS domain")
+		}},
 		{"kube_network_plugin", plugin},
 		{"kube_pods_subnet", to("network.podRanges")},
 		{"kube_service_addresses", to("network.serviceRanges")},
 		{"kube_network_node_prefix", to("network.nodeMask")},
 		{"ipv6_stack enable_dual_stack_networks", notNeeded("implied by the IP families of the CIDRs")},
 		{"ipv4_stack", only("true", "remove the IPv4 CIDRs from network manually")},
-		{"container_manager", choose(cases{"containerd": "runtime.name=containerd", "crio": "runtime.name=cri-o",
-			"docker": "runtime.name=docker"}, "Kubewright supports containerd, CRI-O and Docker")},
+		{"container_manager", choose(runtimes, "Kubewright supports containerd, CRI-O and Docker")},
 		{"https_proxy http_proxy", to("runtime.proxy.url")},
 		{"no_proxy additional_no_proxy", to("runtime.proxy.noProxy")},
 		{"cloud_provider", cloudProvider()},
 
 		{"loadbalancer_apiserver.address", externalEndpoint},
-		{"loadbalancer_apiserver.port", to("endpoint.port")},
+		{"loadbalancer_apiserver.port", endpointPort},
 		{"loadbalancer_apiserver_localhost", func(f *field, n *node) {
 			if f.at("endpoint").isSet() {
 				either("endpoint.local=true", "")(f, n)
 			}
-			n.explain(NotNeeded, "each worker runs a local load balancer unless endpoint.kind is set")
+			n.explain(NotNeeded, localBalancers)
 		}},
-		{"apiserver_loadbalancer_domain_name supplementary_addresses_in_ssl_keys", to("apiServer.extraSANs")},
+		{"apiserver_loadbalancer_domain_name supplementary_addresses_in_ssl_keys", subjectNames},
 		{"kube_apiserver_port", to("apiServer.port")},
 		{"kube_apiserver_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
-		{"kube_apiserver_enable_admission_plugins", admissionPlugins},
-		{"kube_apiserver_disable_admission_plugins", to("apiServer.extraArgs.disable-admission-plugins")},
+		{"kube_apiserver_enable_admission_plugins", admissionPlugins("enable")},
+		{"kube_apiserver_disable_admission_plugins", admissionPlugins("disable")},
 		{"event_ttl_duration", to("apiServer.extraArgs.event-ttl")},
 		{"kube_kubeadm_apiserver_extra_args", apiServerFlags()},
 		{"kube_kubeadm_controller_extra_args", controllerManagerFlags()},
 		{"kube_kubeadm_scheduler_extra_args", extraArgs("scheduler")},
 		{"kube_feature_gates", to(gates)},
+		{"kube_apiserver_feature_gates", to("apiServer.extraArgs.feature-gates[]")},
+		{"kube_controller_feature_gates", to("controllerManager.extraArgs.feature-gates[]")},
+		{"kube_scheduler_feature_gates", to("scheduler.extraArgs.feature-gates[]")},
+		{"kubelet_feature_gates", to("kubelet.config.featureGates{}")},
+		{"kube_proxy_feature_gates", to("kubeProxy.config.featureGates{}")},
 		{"kube_api_anonymous_auth", notCarried("anonymous requests are limited to health endpoints and the data that hosts need to join")},
 		{"kube_oidc_*", notCarried("write an AuthenticationConfiguration, list it under files, and set its path in " +
 			"apiServer.extraArgs.authentication-config")},
 		{"kube_encrypt_secret_data", only("true", "Secrets are encrypted unless encryption.provider is none")},
 		{"kube_encryption_algorithm", to("encryption.provider")},
 		{"kube_encryption_resources", to("encryption.resources")},
-		{"kubernetes_audit", only("true", "Kubewright writes an audit log unless audit.disabled is true")},
+		{"kubernetes_audit", only("true", auditByDefault)},
 		{"audit_log_maxage", to("audit.maxAge")},
 		{"audit_log_maxbackups", to("audit.maxBackup")},
 		{"audit_log_maxsize", to("audit.maxSize")},
@@ -322,7 +327,9 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			n.explain(NotNeeded, "implied by apiServer.podSecurity")
 		}},
 		{"podsecuritypolicy_enabled", only("false", noPSP)},
-		{"auto_renew_certificates*", notNeeded("hosts renew their certificates automatically")},
+		{"auto_renew_certificates*", notNeeded(renewal)},
+		{"kubelet_rotate_certificates", only("true", renewal)},
+		{"kubelet_rotate_server_certificates", notNeeded(servingCertificates)},
 
 		{"etcd_data_dir", to("etcd.dataDir")},
 		{"etcd_quota_backend_bytes", to("etcd.quota")},
@@ -342,6 +349,11 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"system_cpu_reserved", to("kubelet.systemReserved.cpu")},
 		{"system_memory_reserved", to("kubelet.systemReserved.memory")},
 		{"system_ephemeral_storage_reserved", to("kubelet.systemReserved.ephemeral-storage")},
+		{"kubelet_pod_pids_limit", to("kubelet.config.podPidsLimit")},
+		{"kubelet_logfiles_max_nr", to("kubelet.config.containerLogMaxFiles")},
+		{"kubelet_logfiles_max_size", to("kubelet.config.containerLogMaxSize")},
+		{"kubelet_shutdown_grace_period", to("kubelet.config.shutdownGracePeriod")},
+		{"kubelet_shutdown_grace_period_critical_pods", to("kubelet.config.shutdownGracePeriodCriticalPods")},
 		{"kubelet_config_extra_args", kubeletConfiguration()},
 		{"kubelet_custom_flags", kubeletFlags()},
 		{"kube_proxy_remove", either("kubeProxy.disabled=true", "")},
@@ -353,15 +365,13 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"dns_mode", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"}, clusterDNS)},
 		{"upstream_dns_servers", to("addons.coreDNS.upstream")},
 		{"enable_nodelocaldns", to("addons.nodeLocalDNS.enabled")},
-		{"nodelocaldns_ip", func(f *field, n *node) {
-			if f.at("addons.nodeLocalDNS.enabled").value != false {
-				to("addons.nodeLocalDNS.address")(f, n)
-			}
-			n.explain(NotNeeded, "it is disabled")
-		}},
+		{"nodelocaldns_ip", to("addons.nodeLocalDNS.address")},
 		{"metrics_server_enabled", either("", "addons.metricsServer.disabled=true")},
+		{"metrics_server_replicas", to("addons.metricsServer.replicas")},
+		{"ntp_enabled", either("timeSync.mode=chrony", "")},
+		{"ntp_manage_config", notNeeded("implied by timeSync")},
 		{"ntp_timezone", to("hostPreparation.timeZone")},
-		{"ntp_servers", notCarried("list them in timeSync.servers")},
+		{"ntp_servers", c.timeServers},
 		{"additional_sysctl", func(f *field, n *node) {
 			for _, item := range n.children() {
 				if name, ok := item.get("name").text(); ok {
@@ -372,6 +382,10 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			}
 		}},
 
+		{"kubeadm_certificate_key", notNeeded("Kubewright joins hosts with its own tokens and certificates")},
+		{"bin_dir kube_config_dir kube_script_dir kube_manifest_dir kube_cert_dir kube_token_dir kube_users_dir " +
+			"local_release_dir credentials_dir default_kubelet_config_dir kubeadm_patches_dir kube_owner " +
+			"kube_cert_group", notNeeded(ownPaths)},
 		{"retry_stagger kubeconfig_localhost* kubectl_localhost unsafe_show_logs", notNeeded(ownRollout)},
 	}
 }

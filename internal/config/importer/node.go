@@ -132,6 +132,11 @@ func parseBool(text string) (value, ok bool) {
 
 func (n *node) isTrue() bool { value, _ := parseBool(n.peek()); return value }
 
+func (n *node) isFalse() bool { value, ok := parseBool(n.peek()); return ok && !value }
+
+// isZero reports whether a node has a value that Go programs write for a field that is not set.
+func (n *node) isZero() bool { return n.isFalse() || n.peek() == "0" || n.peek() == "0s" }
+
 // items returns the items of a list or of a comma-separated string. The parts of a string become nodes, so that the
 // report lists each separately.
 func (n *node) items() []*node {

@@ -207,6 +207,9 @@ func FuzzConvert(f *testing.F) {
 	for _, in := range samples(f) {
 		f.Add(in.Content)
 	}
+	for _, c := range importCases {
+		f.Add([]byte(c.source))
+	}
 	f.Fuzz(func(t *testing.T, content []byte) {
 		r, err := Convert(input(string(content)))
 		if err != nil {
@@ -216,6 +219,7 @@ func FuzzConvert(f *testing.F) {
 			return
 		}
 		checkReport(t, r)
+		checkWorks(t, r)
 		if again := convert(t, input(string(content))); again.Content != r.Content {
 			t.Errorf("the second conversion produced\n%s\ninstead of\n%s", again.Content, r.Content)
 		}

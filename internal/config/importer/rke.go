@@ -62,14 +62,10 @@ func (c *conversion) rkeCluster() []rule {
 		{"cluster_name", clusterName()},
 		{"kubernetes_version", c.version},
 		{"bastion_host", bastionSection},
-		{"private_registries", logins("url", "user")},
+		{"private_registries", logins("url")},
 		{"cloud_provider.name", cloudProvider()},
 		{"cloud_provider", notCarried(forTheCloud)},
-		{"authentication.sans", func(f *field, n *node) {
-			for _, name := range n.items() {
-				transformed("apiServer.extraSANs", strings.ToLower, "it is empty")(f, name)
-			}
-		}},
+		{"authentication.sans", subjectNames},
 		{"authentication.strategy", only("x509", "set authentication-token-webhook-config-file in apiServer.extraArgs")},
 		{"authorization.mode", only("rbac", "Kubewright always enables RBAC")},
 
@@ -92,16 +88,22 @@ func (c *conversion) rkeCluster() []rule {
 			"Kubewright supports only metrics-server")},
 		{"monitoring.replicas", to("addons.metricsServer.replicas")},
 		{"ingress.provider", only("none", notAnAddon)},
-		{"ingress addons addons_include", notCarried(notAnAddon)},
+		{"ingress", func(_ *field, n *node) {
+			if n.get("provider").peek() == "none" {
+				n.explain(NotNeeded, isDisabled)
+			}
+			n.explain(NotCarried, notAnAddon)
+		}},
+		{"addons addons_include", notCarried(notAnAddon)},
 
 		{"services.etcd", in(rkeEtcd()...)},
 		{"services.kube-api", in(rkeAPIServer()...)},
 		{"services.kube-controller.cluster_cidr", to("network.podRanges")},
 		{"services.kube-controller.service_cluster_ip_range", to("network.serviceRanges")},
 		{"services.kubelet.cluster_domain", to("network.dnsDomain")},
-		{"services.kubelet.cluster_dns_server", notCarried(clusterDNS)},
+		{"services.kubelet.cluster_dns_server", to("kubelet.clusterDNS")},
 		{"services.kubelet.fail_swap_on", notNeeded("Kubewright turns swap off unless hostPreparation.swap is true")},
-		{"services.kubelet.generate_serving_certificate", notNeeded("kubelets always get serving certificates")},
+		{"services.kubelet.generate_serving_certificate", notNeeded(servingCertificates)},
 		{service("etcd"), etcdFlags()},
 		{service("kube-api"), apiServerFlags()},
 		{service("kube-controller"), controllerManagerFlags()},
@@ -113,8 +115,8 @@ func (c *conversion) rkeCluster() []rule {
 		{"services.*.extra_env", notCarried(noEnv)},
 		{"services.*.win_* win_*", notCarried("Kubewright does not support Windows nodes")},
 
-		{"system_images services.*.image services.kubelet.infra_container_image", notCarried(fromBundle)},
-		{"prefix_path services.etcd.uid services.etcd.gid", notCarried(ownPaths)},
+		{"system_images services.*.image services.kubelet.infra_container_image", imageSource},
+		{"prefix_path services.etcd.uid services.etcd.gid", unlessDefault("/", notCarried(ownPaths))},
 		{"ignore_docker_version enable_cri_dockerd", notNeeded(rkeDocker)},
 		{"addon_job_timeout upgrade_strategy restore rotate_certificates rotate_encryption_key", notNeeded(ownRollout)},
 	}...)
@@ -125,7 +127,7 @@ func rkeAPIServer() []rule {
 	return []rule{
 		{"service_cluster_ip_range", to("network.serviceRanges")},
 		{"service_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
-		{"always_pull_images", either("apiServer.extraArgs.enable-admission-plugins[]=AlwaysPullImages", "")},
+		{"always_pull_images", only("false", alwaysPull)},
 		{"pod_security_policy", only("false", noPSP)},
 		{"pod_security_configuration", to("apiServer.podSecurity.enforce")},
 		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted unless encryption.provider is none")},
@@ -135,7 +137,7 @@ func rkeAPIServer() []rule {
 		{"audit_log.configuration.max_backup", unlessZero(to("audit.maxBackup"))},
 		{"audit_log.configuration.max_size", unlessZero(to("audit.maxSize"))},
 		{"audit_log.configuration.format", to("apiServer.extraArgs.audit-log-format")},
-		{"audit_log.configuration.path", notCarried(ownPaths)},
+		{"audit_log.configuration.path", unlessDefault("/var/log/kube-audit/audit-log.json", notCarried(ownPaths))},
 		{"audit_log.configuration.policy", notCarried(auditPolicy)},
 		{"event_rate_limit.enabled", only("true", eventRateLimit)},
 		{"event_rate_limit.configuration", notCarried(eventRateLimit)},
@@ -159,7 +161,13 @@ func rkeEtcd() []rule {
 		{"backup_config.retention", to("backup.retention.hourly")}, // both are numbers of backups
 		{"backup_config.s3backupconfig", rkeS3},
 		{"backup_config.safe_timestamp backup_config.timeout", notNeeded(ownRollout)},
-		{"snapshot", only("true", "Kubewright takes backups unless backup.disabled is true")},
+		{"snapshot", func(f *field, n *node) {
+			if n.isFalse() && f.at("backup").isSet() {
+				n.explain(NotNeeded, "backup_config replaces it")
+			} else {
+				only("true", "Kubewright takes backups unless backup.disabled is true")(f, n)
+			}
+		}},
 		{"creation", transformed("backup.schedule", everyHours, byHand)},
 		{"retention", notCarried("Kubewright retains backups by count, not by age: set backup.retention")},
 	}
@@ -193,7 +201,7 @@ func rkeS3(f *field, n *node) {
 			return "https://" + s
 		}, "")},
 		rule{"custom_ca", notCarried("save the certificate to a file and set its path in backup.s3[].ca")},
-		rule{"access_key secret_key", notCarried("credentials are never copied to the cluster file: see the notes")})
+		rule{"access_key secret_key", notCarried("credentials are never copied: set backup.s3[].credentials")})
 	if s3.isSet() {
 		s3.setAll("credentials.username=ACCESS-KEY credentials.passwordEnv=S3_SECRET_KEY")
 		s3.note = "In backup.s3, replace ACCESS-KEY with the access key, and set the environment variable " +

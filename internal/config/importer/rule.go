@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -60,7 +61,25 @@ func notCarried(reason string) action {
 // notNeeded returns an action that reports a key as unnecessary in the new cluster.
 func notNeeded(reason string) action { return func(_ *field, n *node) { n.explain(NotNeeded, reason) } }
 
-const sameByDefault = "Kubewright does this by default"
+// Reasons why a key is not needed.
+const (
+	sameByDefault = "Kubewright does this by default"
+	zeroIsDefault = "0 means the default"
+	isDisabled    = "it is disabled"
+	toolDefault   = "it is the other tool's default for a detail that Kubewright handles itself"
+)
+
+// unlessDefault wraps an action for a setting whose value is of no interest if it is one of the source tool's defaults,
+// which are separated by spaces.
+func unlessDefault(defaults string, do action) action {
+	return func(f *field, n *node) {
+		if slices.Contains(strings.Fields(defaults), n.peek()) {
+			n.explain(NotNeeded, toolDefault)
+		} else {
+			do(f, n)
+		}
+	}
+}
 
 // cases maps a lower-case source value to settings for field.setAll. Empty settings mean that Kubewright already
 // behaves that way.
@@ -97,7 +116,7 @@ func either(on, off string) action {
 func unlessZero(do action) action {
 	return func(f *field, n *node) {
 		if n.peek() == "0" {
-			n.explain(NotNeeded, "0 means the default")
+			n.explain(NotNeeded, zeroIsDefault)
 		} else {
 			do(f, n)
 		}
@@ -110,7 +129,7 @@ func ifEnabled(do action) action {
 		if _, ok := n.get("enabled").text(); n.get("enabled").isTrue() {
 			do(f, n)
 		} else if ok || n.get("enabled") == nil {
-			n.explain(NotNeeded, "it is disabled")
+			n.explain(NotNeeded, isDisabled)
 		}
 	}
 }

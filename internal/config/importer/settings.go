@@ -22,12 +22,49 @@ const (
 	noEnv       = "components do not accept environment variables; use extraArgs, or runtime.proxy for image pulls"
 	ownPaths    = "Kubewright uses its own directories, users and ports for this"
 	ownRollout  = "it controls how the other tool runs; Kubewright handles ordering, draining and retries automatically"
-	etcdFiles   = "the cluster file expects these as files on your workstation: see the notes"
+	etcdFiles   = "copy these next to the cluster file, and set their paths in etcd.external"
 	forTheCloud = "configure this in the cloud controller manager that you install"
 	otherPlugin = "it applies to a different network plugin"
 	noWireGuard = "Kubewright does not set up WireGuard, so traffic between Pods is not encrypted"
 	byAddress   = "the network interface is chosen by each host's internalAddresses: set those instead"
+	ownPlugin   = "configure this in the network plugin that you install"
+	noHooks     = "Kubewright does not run hook commands on hosts"
+	renewal     = "hosts renew their certificates automatically"
+	sshPassword = "Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key"
+
+	localBalancers  = "each worker runs a local load balancer unless endpoint.kind is set"
+	auditByDefault  = "Kubewright writes an audit log unless audit.disabled is true"
+	calicoResources = "Kubewright configures Calico through network.calico; apply other settings as Calico resources"
 )
+
+// runtimes maps the names of container runtimes to settings.
+var runtimes = cases{"containerd": "runtime.name=containerd", "crio": "runtime.name=cri-o",
+	"cri-o": "runtime.name=cri-o", "docker": "runtime.name=docker"}
+
+// subjectNames converts the additional names for the API server's certificate.
+func subjectNames(f *field, n *node) {
+	for _, name := range n.items() {
+		if !name.empty() {
+			transformed("apiServer.extraSANs", strings.ToLower, "expected a name")(f, name)
+		}
+	}
+}
+
+// timeServers converts NTP servers, which may be followed by options or be hosts of the cluster.
+func (c *conversion) timeServers(f *field, n *node) {
+	isHost := map[string]bool{}
+	for _, h := range c.hosts() {
+		isHost[h.at("name").String()] = true
+	}
+	for _, item := range n.items() {
+		text, _ := item.text()
+		if server, _, _ := strings.Cut(text, " "); server != "" && isHost[nodeName(server)] && !isIP(server) {
+			f.at("timeSync.serverHosts").set(nodeName(server), item)
+		} else if server != "" {
+			f.at("timeSync.servers").set(server, item)
+		}
+	}
+}
 
 func cloudProvider() action {
 	return choose(cases{"external": "cloudProvider=external"},
@@ -35,31 +72,46 @@ func cloudProvider() action {
 }
 
 func clusterName() action {
-	return transformed("name", func(name string) string {
+	carry := transformed("name", func(name string) string {
 		name = strings.ReplaceAll(dnsName(name), ".", "-")
 		return strings.TrimRight(name[:min(len(name), 63)], "-")
 	}, "expected a DNS label; use --name")
+	return func(f *field, n *node) {
+		if carry(f, n); !n.refused && f.at("name").String() != n.peek() {
+			f.at("name").note = "The cluster's name was changed to a valid DNS label."
+		}
+	}
 }
 
-var versionPattern = lazyRegexp(`^v?(1\.\d+)(\.\d+)?`)
+var (
+	// versionPattern matches a version, or a kubeadm label for a minor version such as stable-1.36.
+	versionPattern = lazyRegexp(`^(?:v|(?:[a-z-]+/)?(?:stable|latest)-|[a-z-]+/v)?(1\.\d+)(\.\d+)?`)
+	newestLabel    = lazyRegexp(`^([a-z-]+/)?(stable|latest)(-1)?$`)
+)
 
 // version carries the Kubernetes version over if Kubewright supports it. Otherwise it selects the newest supported
 // patch of the same minor version, if there is one.
 func (c *conversion) version(f *field, n *node) {
 	text, _ := n.text()
-	if m := versionPattern().FindStringSubmatch(text); m != nil {
-		if exact := "v" + m[1] + m[2]; slices.Contains(c.Versions, exact) {
-			f.at("kubernetesVersion").set(exact, n)
-			return
-		}
-		sameMinor := func(v string) bool { return strings.HasPrefix(v, "v"+m[1]+".") }
-		if i := slices.IndexFunc(c.Versions, sameMinor); i >= 0 {
-			f.at("kubernetesVersion").set(c.Versions[i])
+	version, m := f.at("kubernetesVersion"), versionPattern().FindStringSubmatch(text)
+	if strings.Contains(text, "k3s") {
+		c.note("The source installs K3s; Kubewright installs upstream Kubernetes.")
+	}
+	if m != nil && slices.Contains(c.Versions, "v"+m[1]+m[2]) {
+		version.set("v"+m[1]+m[2], n)
+		return
+	}
+	if i := slices.IndexFunc(c.Versions, func(v string) bool {
+		return newestLabel().MatchString(text) || m != nil && strings.HasPrefix(v, "v"+m[1]+".")
+	}); i >= 0 {
+		version.set(c.Versions[i], n)
+		version.note = "kubernetesVersion is " + c.Versions[i] + ": the newest supported patch of the source's version."
+		if m == nil || m[2] == "" {
+			return // the source names no patch
 		}
 	}
 	n.refuse("Kubewright does not support this Kubernetes version (supported: %s); check that your workloads run "+
-		"on the version in kubernetesVersion",
-		strings.Join(c.Versions, ", "))
+		"on the version in kubernetesVersion", strings.Join(c.Versions, ", "))
 }
 
 // plugin carries the network plugin over.
@@ -72,8 +124,12 @@ func plugin(f *field, n *node) {
 		return
 	}
 	choose(cases{"flannel": "network.plugin=flannel", "calico": "network.plugin=calico", "canal": withPolicies,
-		"none": own, "custom": own, "cni": own, "custom_cni": own, "cilium": own, "kube-ovn": own, "aci": own},
+		"none": own, "custom": own, "cni": own, "custom_cni": own, "cilium": own, "kube-ovn": own, "aci": own,
+		"kubeovn": own, "hybridnet": own, "macvlan": own},
 		"Kubewright does not support this network plugin: set network.plugin")(f, n)
+	if n.peek() == "canal" {
+		f.at("network.plugin").note = "Canal became flannel with network.policy, which runs Calico for NetworkPolicies."
+	}
 }
 
 // encapsulation returns the value of network.calico.encapsulation for a Calico tunnel type and mode, or "" if the
@@ -104,6 +160,19 @@ func encapsulate(f *field, kind string, from ...*node) {
 	}
 }
 
+// calicoTunnel converts Calico's IP-in-IP and VXLAN modes. Either may be nil, and then has the given default.
+func calicoTunnel(f *field, ipip, vxlan *node, ipipDefault, vxlanDefault string) {
+	if ipip.empty() && cmp.Or(vxlan.peek(), "Never") != "Never" {
+		ipipDefault = "Never"
+	}
+	if mode := cmp.Or(ipip.peek(), ipipDefault); mode == "Never" {
+		encapsulate(f, encapsulation("vxlan", cmp.Or(vxlan.peek(), vxlanDefault)), ipip, vxlan)
+	} else {
+		encapsulate(f, encapsulation("ipip", mode), ipip)
+		only("never", "IP-in-IP is also enabled, and Calico can use only one of the two")(f, vxlan)
+	}
+}
+
 func (c *conversion) uses(plugin string) bool { return c.file.at("network.plugin").String() == plugin }
 
 // assume writes the source tool's defaults ("path=value") where they differ from Kubewright's, unless the first path is
@@ -119,7 +188,7 @@ func (c *conversion) assume(settings, why string) {
 // assumeCIDRs keeps the source tool's default CIDRs, because routes and firewalls may rely on them and they cannot be
 // changed later.
 func (c *conversion) assumeCIDRs(pods, services string) {
-	tool := cmp.Or(cases{"rke": "RKE", "k0sctl": "k0s"}[c.Format], c.Format)
+	tool := cmp.Or(cases{"rke": "RKE", "k0sctl": "k0s", "kubekey": "KubeKey"}[c.Format], c.Format)
 	if pods != "" {
 		c.assume("network.podRanges="+pods, tool+"'s default, kept instead of Kubewright's 10.244.0.0/16")
 	}
@@ -140,6 +209,15 @@ func externalEndpoint(f *field, n *node) {
 	f.setAll("endpoint.kind=external", n)
 }
 
+// endpointPort converts the port of an external load balancer, after its address.
+func endpointPort(f *field, n *node) {
+	if f.at("endpoint.address").isSet() {
+		f.at("endpoint.port").take(n)
+	} else {
+		n.refuse("the load balancer's address was not carried over: set endpoint.kind, address and port")
+	}
+}
+
 // externalEtcd converts the endpoints of an external etcd. It writes placeholder paths for the certificates, because
 // the source tools keep them inline or on hosts.
 func externalEtcd(f *field, n *node) {
@@ -149,83 +227,5 @@ func externalEtcd(f *field, n *node) {
 			"etcd next to the cluster file, as etcd-ca.crt, etcd-client.crt and etcd-client.key. If that etcd " +
 			"still stores the old cluster, choose a different etcd.external.prefix; otherwise both clusters will " +
 			"write to the same data."
-	}
-}
-
-// registry returns the registries entry for host, which may be given as a URL.
-func registry(f *field, host string, from *node) *field {
-	host, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimPrefix(host, "https://"), "http://"), "/")
-	r := f.at("registries").child(host)
-	r.at("host").set(host, from)
-	return r
-}
-
-// logins returns an action that converts a list of registry credentials. Passwords are not copied; the cluster file
-// refers to an environment variable instead.
-func logins(hostKey, userKey string) action {
-	return func(f *field, n *node) {
-		for _, item := range n.children() {
-			host, ok := item.get(hostKey).text()
-			if !ok {
-				item.explain(NotCarried, "the registry name is missing or was not carried over: add the registry to registries")
-				continue
-			}
-			r := registry(f, host, item.get(hostKey))
-			apply(r, item, rule{userKey, to("credentials.username")},
-				rule{"password", notCarried("passwords are never copied to the cluster file: see the notes")},
-				rule{"is_default", only("false", fromBundle)})
-			if login := r.at("credentials"); login.isSet() {
-				variable := "REGISTRY_PASSWORD_" + strings.NewReplacer(".", "_", "-", "_").Replace(
-					strings.ToUpper(dnsName(r.name)))
-				login.at("passwordEnv").set(variable)
-				login.note = fmt.Sprintf("Set the environment variable %s to the registry's password when you run Kubewright.", variable)
-			}
-		}
-	}
-}
-
-// finishSettings fills in defaults that are common to all formats, and adds notes about what the new cluster requires.
-func (c *conversion) finishSettings() {
-	f := c.file
-	f.at("name").set("kubernetes")
-	if len(c.Versions) > 0 {
-		c.assume("kubernetesVersion="+c.Versions[0], "the newest version that Kubewright supports")
-	}
-	// Nodes use a single port for the API server, so a load balancer on a different port can serve only users. The
-	// nodes then need local load balancers.
-	port := f.at("endpoint.port")
-	if port.isSet() && port.value != cmp.Or(f.at("apiServer.port").value, any(int64(6443))) {
-		f.setAll("endpoint.local=true")
-	}
-	const calico = "Calico needs a bundle from \"kubewright bundle pull --with calico\"."
-	for _, n := range []struct{ path, value, note string }{
-		{"network.plugin", "calico", calico},
-		{"network.policy", "true", calico},
-		{"network.plugin", "none", "network.plugin is none: install your network plugin once the cluster is " +
-			"running. Nodes stay NotReady until then."},
-		{"runtime.name", "docker", "Docker needs a bundle from \"kubewright bundle build --with docker\"."},
-		{"runtime.name", "cri-o", "CRI-O needs a bundle from \"kubewright bundle build --with cri-o\"."},
-		{"endpoint.kind", "external", "endpoint.address must be an external load balancer that you operate. If it " +
-			"was a virtual IP on the hosts (kube-vip, keepalived), set endpoint.kind: keepalived."},
-		{"endpoint.kind", "keepalived", "The virtual IP must be unused, but the old cluster may still hold it."},
-	} {
-		if at := f.at(n.path); fmt.Sprint(at.value) == n.value {
-			at.note = strings.TrimSpace(at.note + " " + n.note)
-		}
-	}
-	if !f.at("kubeProxy.mode").isSet() && !f.at("kubeProxy.disabled").isSet() {
-		c.note("kube-proxy uses Kubewright's default mode, nftables, instead of iptables. In this mode NodePorts " +
-			"are reachable only at a node's internal addresses; set kubeProxy.mode: iptables to keep the old " +
-			"behaviour.")
-	}
-	for _, component := range []string{"etcd", "apiServer", "controllerManager", "scheduler"} {
-		args := f.at(component + ".extraArgs")
-		args.note = "Flags and feature gates were copied unchanged. Check that the version in kubernetesVersion still supports them."
-		for _, flag := range args.kids {
-			if strings.HasPrefix(flag.String(), "/") {
-				flag.note = fmt.Sprintf("%s.extraArgs.%s refers to a path on the hosts: if it is a file, list it "+
-					"under files; if it is a directory, list it in extraMounts.", component, flag.name)
-			}
-		}
 	}
 }

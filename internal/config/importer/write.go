@@ -113,13 +113,18 @@ func (c *conversion) removeInvalid() (*written, error) {
 		if err != nil {
 			return nil, err
 		}
-		problems, removed := validate(c.Output, w.text), false
-		for _, p := range problems {
-			f := w.culprit(p.Field)
+		problems, warnings := validate(c.Output, w.text)
+		removed := false
+		for _, p := range append(problems, slices.DeleteFunc(warnings, isDeliberate)...) {
+			f, cause := w.culprit(p.Field)
 			if f == nil || !f.isSet() || round == maxRounds {
 				continue
 			}
-			reason := strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
+			reason := withoutPosition(p)
+			if strings.HasPrefix(p.Wrong, "unknown field") {
+				cause = cmp.Or(cause, f.ifUnknown)
+			}
+			reason = cmp.Or(cause, reason)
 			if f.parent.parent != nil && f.parent.parent.name == "taints" {
 				f = f.parent // remove the whole taint, because a partial one has another meaning
 			}
@@ -133,12 +138,22 @@ func (c *conversion) removeInvalid() (*written, error) {
 	}
 }
 
-// validate returns the errors in a cluster file, and the warnings about settings that have no effect.
-func validate(name, text string) []v1alpha1.Problem {
+func withoutPosition(p v1alpha1.Problem) string {
+	return strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
+}
+
+// isDeliberate reports whether a warning is about a risky setting that works, and that workloads may rely on.
+func isDeliberate(warning v1alpha1.Problem) bool {
+	return warning.Field == "kubelet.config.readOnlyPort" ||
+		warning.Field == "apiServer.extraArgs.service-node-port-range" && strings.Contains(warning.Wrong, " includes ")
+}
+
+// validate returns the errors and the warnings for a cluster file.
+func validate(name, text string) (problems, warnings []v1alpha1.Problem) {
 	_, warnings, err := v1alpha1.ParseWithWarnings(name, []byte(text))
 	var invalid v1alpha1.InvalidError
 	errors.As(err, &invalid)
-	return append(invalid.Problems, warnings...)
+	return invalid.Problems, warnings
 }
 
 var (
@@ -150,17 +165,22 @@ var (
 	whole = lazyRegexp(`(\]|^endpoint|\.credentials|\.proxy)$`)
 )
 
-// culprit returns the field to remove to fix a problem at path, or nil if no removal would help.
-func (w *written) culprit(path string) *field {
+// culprit returns the field to remove to fix a problem at path, or nil if no removal would help. If the problem is only
+// that an earlier removal left a section incomplete, cause is the reason for that removal.
+func (w *written) culprit(path string) (f *field, cause string) {
 	if essential().MatchString(path) {
-		return nil
+		return nil, ""
 	}
 	if f := w.byPath[path]; f != nil {
-		return f
+		return f, ""
 	}
-	if parent := path[:max(0, strings.LastIndex(path, "."))]; whole().MatchString(parent) &&
-		!essential().MatchString(parent) {
-		return w.byPath[parent]
+	dot := max(0, strings.LastIndex(path, "."))
+	parent := path[:dot]
+	if f = w.byPath[parent]; f == nil || !whole().MatchString(parent) || essential().MatchString(parent) {
+		return nil, ""
 	}
-	return nil
+	if missing := f.byName[path[dot+1:]]; missing != nil {
+		cause = missing.removedFor
+	}
+	return f, cause
 }

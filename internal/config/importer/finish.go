@@ -1,0 +1,188 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// finish runs the steps that are common to all formats. They turn the converted settings into a cluster that works,
+// and note each choice.
+func (c *conversion) finish() {
+	c.assume("name=kubernetes", "the default; choose another with --name")
+	if len(c.Versions) > 0 {
+		c.assume("kubernetesVersion="+c.Versions[0], "the newest version that Kubewright supports")
+	}
+	c.finishHosts()
+	c.fitEtcdMembers()
+	c.finishEndpoint()
+	c.keepKubeProxy()
+	c.discardDisabled()
+	c.maskCIDRs()
+	c.removeClusterDNS()
+	c.removeHostSpecific()
+	c.removeObsolete()
+	c.noteRequirements()
+	c.noteFlags()
+}
+
+// finishEndpoint removes an endpoint that is one of the hosts, and adapts one with its own port.
+func (c *conversion) finishEndpoint() {
+	endpoint := c.file.at("endpoint")
+	if h := c.hostAt(endpoint.at("address").String()); h != nil {
+		if hasRole(h, "control-plane") && len(c.hostsWith("control-plane")) == 1 {
+			endpoint.discard(NotNeeded, "the endpoint is the only control plane node, so it needs no load balancer")
+		} else {
+			endpoint.remove("the endpoint is one of the hosts, so each worker runs its own load balancer instead; " +
+				"for one address that survives the loss of a host, set endpoint.kind: keepalived and an unused " +
+				"endpoint.address")
+		}
+		return
+	}
+	port, local := endpoint.at("port"), endpoint.at("local")
+	apiPort := cmp.Or(c.file.at("apiServer.port").value, any(int64(6443)))
+	if port.isSet() && port.value != apiPort && !local.isSet() {
+		local.set("true")
+		local.note = fmt.Sprintf("endpoint.local is true: only users connect to the load balancer, and each worker "+
+			"runs its own, because port %v is not the API server port. To send nodes through it too, serve port %v "+
+			"on it, and remove endpoint.port and endpoint.local.", port.value, apiPort)
+	}
+}
+
+// keepKubeProxy enables kube-proxy again if Kubewright installs the network plugin, which does not replace it.
+func (c *conversion) keepKubeProxy() {
+	if !c.uses("none") {
+		c.file.at("kubeProxy.disabled").remove("kube-proxy stays enabled, because Kubewright's " +
+			c.file.at("network.plugin").String() + " does not replace it; to install a plugin that does, set " +
+			"network.plugin: none and kubeProxy.disabled: true")
+	}
+}
+
+// discardDisabled leaves out the settings of the components that are disabled.
+func (c *conversion) discardDisabled() {
+	for _, path := range []string{"kubeProxy", "audit", "backup", "addons.coreDNS", "addons.metricsServer"} {
+		if section := c.file.at(path); section.at("disabled").isSet() {
+			for _, setting := range section.kids {
+				if setting.name != "disabled" {
+					setting.discard(NotNeeded, isDisabled)
+				}
+			}
+		}
+	}
+}
+
+// maskCIDRs clears the host bits of the Pod and Service CIDRs, as Kubernetes does.
+func (c *conversion) maskCIDRs() {
+	for _, path := range []string{"network.podRanges", "network.serviceRanges"} {
+		ranges := c.file.at(path)
+		for _, r := range ranges.kids {
+			if p, err := netip.ParsePrefix(r.String()); err == nil && p != p.Masked() {
+				masked := ranges.byName[p.Masked().String()]
+				if r.value = p.Masked().String(); masked != nil {
+					masked.absorb(r)
+				}
+				c.note("%s has %s instead of %s: it is the same network, written without host bits.", path,
+					p.Masked(), p)
+			}
+		}
+	}
+}
+
+// removeClusterDNS leaves out the source's DNS servers for Pods. Nothing would answer at any address other than that of
+// Kubewright's CoreDNS, unless the user installs a DNS server.
+func (c *conversion) removeClusterDNS() {
+	var coreDNS []string
+	for _, r := range c.file.at("network.serviceRanges").kids {
+		if p, err := netip.ParsePrefix(r.String()); err == nil {
+			address := p.Addr()
+			for range 10 {
+				address = address.Next()
+			}
+			coreDNS = append(coreDNS, address.String())
+		}
+	}
+	for _, server := range c.file.at("kubelet.clusterDNS").kids {
+		switch {
+		case slices.Contains(coreDNS, server.String()):
+			server.discard(NotNeeded, sameByDefault)
+		case server.value == c.file.at("addons.nodeLocalDNS.address").value:
+			server.discard(NotNeeded, "implied by addons.nodeLocalDNS")
+		case !c.file.at("addons.coreDNS.disabled").isSet():
+			server.remove(clusterDNS)
+		}
+	}
+}
+
+// removeHostSpecific removes the settings that fit only one host, because the cluster file gives them to all hosts.
+func (c *conversion) removeHostSpecific() {
+	const oneHost = "the value belongs to one host, but the setting would apply to all hosts"
+	for _, path := range []string{"apiServer.extraArgs.bind-address", "controllerManager.extraArgs.bind-address",
+		"scheduler.extraArgs.bind-address", "kubeProxy.config.bindAddress"} {
+		f := c.file.at(path)
+		if address, err := netip.ParseAddr(f.String()); err == nil && !address.IsUnspecified() &&
+			!address.IsLoopback() {
+			f.remove(oneHost + ", which cannot listen on that address; to listen on all addresses, use 0.0.0.0")
+		}
+	}
+	for _, path := range []string{"apiServer.extraArgs.peer-advertise-ip", "kubelet.config.providerID"} {
+		c.file.at(path).remove(oneHost)
+	}
+}
+
+// noteRequirements adds notes about what the new cluster needs from the user.
+func (c *conversion) noteRequirements() {
+	const calico = "Calico needs a bundle from \"kubewright bundle pull --with calico\"."
+	for _, n := range []struct{ path, value, note string }{
+		{"network.plugin", "calico", calico},
+		{"network.policy", "true", calico},
+		{"network.plugin", "none", "With network.plugin none, install your network plugin once the cluster is " +
+			"running. Nodes stay NotReady until then."},
+		{"kubeProxy.disabled", "true", "kube-proxy is disabled: Services and the cluster DNS work only if your " +
+			"network plugin replaces it."},
+		{"addons.coreDNS.disabled", "true", "CoreDNS is disabled: Pods cannot resolve names until you install a " +
+			"DNS server at the address in kubelet.clusterDNS, or else at the tenth address of the Service CIDR."},
+		{"cloudProvider", "external", "cloudProvider is external: install your cloud controller manager once the " +
+			"cluster is running. Nodes stay tainted until then."},
+		{"runtime.name", "docker", "Docker needs a bundle from \"kubewright bundle build --with docker\"."},
+		{"runtime.name", "cri-o", "CRI-O needs a bundle from \"kubewright bundle build --with cri-o\"."},
+		{"endpoint.kind", "external", "endpoint.address must be an external load balancer that you operate. If it " +
+			"was a virtual IP on the hosts (kube-vip, keepalived), set endpoint.kind: keepalived."},
+		{"endpoint.kind", "keepalived", "Kubewright runs keepalived for the virtual IP. The address must be unused, " +
+			"but the old cluster may still hold it."},
+	} {
+		if at := c.file.at(n.path); fmt.Sprint(at.value) == n.value {
+			at.note = strings.TrimSpace(at.note + " " + n.note)
+		}
+	}
+	if !c.file.at("kubeProxy.mode").isSet() && !c.file.at("kubeProxy.disabled").isSet() {
+		c.note("kube-proxy uses Kubewright's default mode, nftables, instead of iptables. In this mode NodePorts " +
+			"are reachable only at a node's internal addresses; set kubeProxy.mode: iptables to keep the old " +
+			"behaviour.")
+	}
+	if len(c.hosts()) > 0 && len(c.hostsWith("worker")) == 0 {
+		c.note("No host has the role worker, so ordinary Pods cannot be scheduled. Add workers, or give that role " +
+			"to the control plane hosts.")
+	}
+}
+
+// noteFlags adds notes about the copied values that the importer cannot check.
+func (c *conversion) noteFlags() {
+	for _, p := range programs {
+		for _, flag := range c.file.at(p[0] + ".extraArgs").kids {
+			path := p[0] + ".extraArgs." + flag.name
+			if strings.HasPrefix(flag.String(), "/") {
+				flag.note = path + " refers to a path on the hosts: if it is a file, list it under files; if it is " +
+					"a directory, list it in extraMounts."
+			} else if flag.name == "runtime-config" || flag.name == "controllers" {
+				flag.note = path + " was copied unchanged. Remove the entries that the version in " +
+					"kubernetesVersion no longer has, or the program will not start."
+			}
+		}
+	}
+	for _, name := range []string{"resolvConf", "imageCredentialProviderConfigPath"} {
+		c.file.at("kubelet.config").child(name).note = "kubelet.config." + name + " refers to a file that must " +
+			"exist on every node: list it under files if the hosts lack it."
+	}
+}
