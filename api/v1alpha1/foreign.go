@@ -24,6 +24,8 @@ func (d *document) foreign(root *yaml.Node) bool {
 			of = "an Ansible inventory"
 		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubeadm.k8s.io/"):
 			of = "a kubeadm configuration"
+		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubekey.kubesphere.io/"):
+			of = "a KubeKey configuration"
 		}
 		if key == nil && of != "" {
 			key, like = k, of

@@ -128,6 +128,8 @@ func mistypedFiles() []saved {
 			"f:12:11: network.podCIDR: unknown field; expected podRanges"},
 		{"k0sctl", "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nmetadata: {name: a}\nspec: {hosts: []}\n",
 			"f:3:1: metadata: the file looks like k0sctl.yaml, with metadata and spec" + toImport},
+		{"KubeKey", "apiVersion: kubekey.kubesphere.io/v1alpha2\nspec: {}\n",
+			"f:1:1: apiVersion: the file looks like a KubeKey configuration" + toImport},
 		{"RKE", "nodes: []\n", "f:1:1: nodes: the file looks like RKE's cluster.yml" + toImport},
 		{"kubespray", "all: {hosts: {}}\n", "f:1:1: all: the file looks like an Ansible inventory" + toImport},
 		{"kubeadm", "apiVersion: kubeadm.k8s.io/v1beta4\n---\nkind: KubeletConfiguration\n",
