@@ -170,7 +170,8 @@ func (c apiTrouble) takenAddress(t *testing.T) {
 func (c apiTrouble) terminatingNamespace(t *testing.T) {
 	c.create(t, brokenAPIService)
 	c.kube(t, "wait --for condition=Available=False apiservice/v1.broken.example.com")
-	c.eventually(t, "discovery to fail", kubectl+"api-resources 2>&1; true", "broken.example.com/v1")
+	c.eventually(t, "discovery to fail", kubectl+"get --raw /apis/broken.example.com/v1 2>&1; true",
+		"ServiceUnavailable")
 	c.nothing(t, "with an unavailable API")
 	c.kube(t, "delete namespace kube-flannel --wait=false")
 	quoted := []string{"DiscoveryFailed", "broken.example.com/v1", "kubectl delete apiservice v1.broken.example.com"}

@@ -163,7 +163,7 @@ func (o operator) hangContainerd(t *testing.T) {
 	const pid = "systemctl show --property MainPID --value containerd"
 	before := o.on(t, "m2", pid)
 	o.on(t, "m2", "kill -STOP "+before)
-	o.awaitHealth(t, false, "containerd did not respond")
+	o.awaitHealth(t, false, "containerd.service is suspended", "to restart containerd.service")
 	said := o.must(t, "apply", "--yes")
 	if !mentionsAll(output{stdout: said}, "restart containerd.service") || o.on(t, "m2", pid) == before {
 		t.Errorf("apply did not announce and restart containerd:\n%s", said)
