@@ -100,6 +100,11 @@ func TestLinksNeedEvidence(t *testing.T) {
 			[]string{firewall + " [w1] explains 1", "0 unknown"}},
 		{"no forwarding", func(*measured) {}, recordedStatus(t, "no-forwarding").Findings,
 			[]string{"IP forwarding is off [w1] explains 4", "0 unknown"}},
+		{"no forwarding, and the line that turns it off", func(m *measured) {
+			m.plan.Problems = []plan.Finding{{Kind: plan.KindOverride, Host: "w1", Remedy: "Remove it",
+				Message: "/etc/sysctl.conf:69 sets net.ipv4.ip_forward = 0"}}
+		}, recordedStatus(t, "no-forwarding").Findings, []string{"IP forwarding is off [w1] explains 4",
+			"observed: kernel settings are overridden [w1]", "0 unknown"}},
 		{"an overlap with the target", overlap("10.244.4.9/24"), lost[:1],
 			[]string{overlaps + " [w1] explains 1", "0 unknown"}},
 		{"an overlap elsewhere", overlap("10.244.9.9/24"), lost[:1],

@@ -25,7 +25,7 @@ type rule struct {
 
 // rules returns all diagnosis rules, root causes first. A finding belongs to the first rule that accounts for it.
 func (v *surveyResult) rules(w witnesses, s status.Status) []rule {
-	return slices.Concat(v.hostRules(), v.controlPlaneRules(w), nodeStateRules(), apiRules(), nodeRules(),
+	return slices.Concat(v.hostRules(), v.controlPlaneRules(w), nodeStateRules(), apiRules(), nodeRules(s),
 		networkRules(w, s), []rule{{
 			name: "something was changed by hand, or is not as it was", title: "configuration drift",
 			evidence: drifted(func(d Drift) bool {
@@ -170,7 +170,7 @@ func (v *surveyResult) controlPlaneRules(w witnesses) []rule {
 }
 
 // nodeRules returns the rules about the services and Pods of a node.
-func nodeRules() []rule {
+func nodeRules(s status.Status) []rule {
 	return []rule{
 		{
 			name: "swap is back", title: "swap is on",
@@ -188,6 +188,11 @@ func nodeRules() []rule {
 			explains: hostSays(`operation not supported|unknown filesystem`),
 			remedy: "Use a kernel that has the missing module or feature. If the host is a container, load the " +
 				"module on the machine that runs it",
+		}, {
+			// This precedes the next rule, which would account for its finding but not for the lost traffic.
+			name:     "IP forwarding is off",
+			evidence: ofKind(plan.KindForwarding),
+			explains: onPodPath(s.Findings),
 		}, {
 			name: "kernel settings are overridden", title: "the host's configuration overrides kernel settings",
 			evidence: checkWarnedOrFailed(checkOverride),
@@ -218,10 +223,6 @@ func networkRules(w witnesses, s status.Status) []rule {
 	throughService := func(_, f plan.Finding) bool { return isPodTraffic(f) && peerOf(f) == "" }
 	return []rule{
 		{
-			name:     "IP forwarding is off",
-			evidence: ofKind(plan.KindForwarding),
-			explains: onPath,
-		}, {
 			name: "a host's network overlaps the cluster's", title: "a host's network overlaps the Pod or Service CIDR",
 			evidence: checkWarnedOrFailed(checkOverlap),
 			explains: capturesTarget,
