@@ -30,8 +30,7 @@ const (
 	namespaceHeader = "containerd-namespace"
 	// snapshotterLabel is the namespace label that selects the snapshotter. Without the label, defaultSnapshotter is
 	// used (containerd's defaults and client.getSnapshotter).
-	snapshotterLabel   = "containerd.io/defaults/snapshotter"
-	defaultSnapshotter = "overlayfs"
+	snapshotterLabel = "containerd.io/defaults/snapshotter"
 )
 
 // Local is a client for this machine's containerd. It shares the CRI connection.

@@ -23,6 +23,7 @@ import (
 )
 
 const (
+	defaultSnapshotter = "overlayfs"
 	// asidePrefix starts the names of the directories, in containerd's root, that hold corrupt stores.
 	asidePrefix = "kubewright-corrupt-"
 	// rebuildMarker is a file in containerd's root that exists until a corrupt store has been moved completely.
@@ -30,7 +31,7 @@ const (
 	// tasksDir has a directory for each containerd namespace, with an entry for each running container.
 	tasksDir = "/run/containerd/io.containerd.runtime.v2.task"
 	// The paths of containerd's two databases, relative to its root.
-	mainDatabase = container.MetadataPlugin + "/meta.db"
+	mainDatabase     = container.MetadataPlugin + "/meta.db"
 	snapshotDatabase = "io.containerd.snapshotter.v1." + defaultSnapshotter + "/metadata.db"
 )
 
