@@ -72,9 +72,9 @@ func exploredCommands() map[string]commandCase {
 		"drain a control plane":  {topology: steady, command: drainCommand{node: "cp1"}},
 		"drain against a budget": {topology: steady, command: drainCommand{node: "w1", pinned: true}},
 
-		"reboot all hosts": {topology: steady, command: rebootCommand{scope: facts.RebootAll, run: "update"}},
+		"reboot all hosts":           {topology: steady, command: rebootCommand{scope: facts.RebootAll, run: "update"}},
 		"reboot with dedicated etcd": {topology: dedicated, command: rebootCommand{scope: facts.RebootAll}},
-		"reboot the only host": {topology: single, command: rebootCommand{scope: facts.RebootAll, run: "update"}},
+		"reboot the only host":       {topology: single, command: rebootCommand{scope: facts.RebootAll, run: "update"}},
 		"reboot a cordoned node": {topology: steady,
 			command: rebootCommand{scope: facts.RebootNamed, hosts: []string{"cp1", "w2"}, cordoned: "w2"}},
 		"reboot where needed": {topology: steady,

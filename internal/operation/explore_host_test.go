@@ -195,6 +195,8 @@ func (a *action) apply(r resource.Resource) error {
 		return a.write(r)
 	case files.Identity:
 		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
+	case systemd.Restarted:
+		a.stop(r.Name)
 	case container.HungPodRestarted:
 		a.restartHung(r.Name)
 	case container.Relisted:

@@ -91,6 +91,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	// These repair actions fix none of the injected faults, so they never have work to do.
 	case container.StaticPodStarted, workload.RolloutNotStalled, workload.RolloutRetried:
 		return absent, false
+	case systemd.Restarted: // the worst case: the service runs, so the escalation restarts it
+		return absent, true
 	case container.HungPodRestarted:
 		return present("container", r.Name), w.hangs(host, r.Name)
 	case container.StaticPodsGone:

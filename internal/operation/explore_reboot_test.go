@@ -127,7 +127,7 @@ func (w *clusterModel) observeReboot(m *machine, r resource.Resource) resource.O
 	case kubenode.BackInService:
 		node := w.machines[r.Node]
 		o := present("rebooting", resource.YesNo(node.rebootCordon), "request", node.rebootedFor)
-o, _ = w.observeNode(r.API, o, true)
+		o, _ = w.observeNode(r.API, o, true)
 		return o
 	}
 	return present()
@@ -150,7 +150,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 		a.stop(m.services()...)
 		m.reboots++
 		m.backAt, m.facts.BootID = time.Now().Add(bootTime), fmt.Sprint("boot ", m.reboots)
-m.facts.Reboot.Needed = false
+		m.facts.Reboot.Needed = false
 	case kubenode.BackInService:
 		a.checkPrerequisites(a.step, "uncordons the node")
 		node := a.machines[r.Node]

@@ -82,7 +82,7 @@ const (
 	changeBreaks                  // the step succeeds, and the services that it restarted stay down
 	hostIsLost
 	serviceIsDown
-	serviceHangs // the service does not respond until it is restarted
+	serviceHangs     // the service does not respond until it is restarted
 	runIsKilled      // steps in progress finish on their hosts, and no other step starts
 	runIsInterrupted // like runIsKilled, but the program decides when to stop
 )

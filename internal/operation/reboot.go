@@ -87,7 +87,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 			Remedy: "Hosts that have rebooted since it began are not rebooted again"}}, nil
 	}
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
-Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
+		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]

@@ -81,7 +81,7 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 			names := slices.Sorted(maps.Keys(awaited))
 			s.Fleet().Event(event.Event{Kind: event.Note, Message: fmt.Sprintf(
 				"waiting up to %s for %s, which an earlier run may have left rebooting",
-r.Timeout, words.Join(names, 5))})
+				r.Timeout, words.Join(names, 5))})
 		}
 		select {
 		case <-tick.C:
