@@ -26,7 +26,7 @@ func newImport() *cobra.Command {
 	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
-		Short: "Convert an RKE, kubeadm, k0sctl, kubespray or KubeKey configuration",
+		Short: "Convert an RKE, kubeadm, k0sctl, kubespray or KubeKey file",
 		Long: `Converts an RKE cluster.yml, a kubeadm configuration, a k0sctl.yaml, a kubespray inventory or a
 KubeKey config-sample.yaml to a cluster file (default cluster.yaml). Each key in SOURCE is either converted, or
 reported with its line number and the reason. Secrets are never copied.

@@ -25,7 +25,7 @@ var directives = map[int]string{
 		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
 		"OOMScoreAdjust PrivateTmp=yes RemainAfterExit Restart=always RestartSec RootDirectory SystemMaxUse " +
 		"Type=notify Type=oneshot User Accept BindIPv6Only ListenStream MaxConnections OnActiveSec " +
-		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier",
+		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier InhibitDelayMaxSec",
 	186: "Storage",
 	187: "KillMode=process NoNewPrivileges",
 	188: "TimeoutStartSec TimeoutStopSec",

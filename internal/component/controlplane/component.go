@@ -18,7 +18,7 @@ func Component() component.Component {
 		Ports:     ports,
 		Probes:    probes,
 		Withholds: withholds,
-		Outages: outages,
+		Outages:   outages,
 		Images: component.On(func(_ *cluster.Cluster, h v1alpha1.Host) bool {
 			return slices.Contains(h.Roles, v1alpha1.ControlPlane)
 		}, component.ControlPlanePods()...),

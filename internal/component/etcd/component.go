@@ -25,7 +25,7 @@ func Component() component.Component {
 		}, "etcd"),
 		Reports:   reports,
 		Withholds: withholds,
-		Outages: hostOutages,
+		Outages:   hostOutages,
 	}
 }
 

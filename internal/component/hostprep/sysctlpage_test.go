@@ -27,7 +27,8 @@ func TestKernelParametersPage(t *testing.T) {
 		}
 	}
 	// The additional row is fs.nr_open, whose value depends on the cluster file.
-	if got, want := strings.Count(string(page), "\n| `"), len(parameters)+1; got != want {
+	set, _, _ := strings.Cut(string(page), "## Parameters from other guides")
+	if got, want := strings.Count(set, "\n| `"), len(parameters)+1; got != want {
 		t.Errorf("%s lists %d parameters, want %d", path, got, want)
 	}
 }

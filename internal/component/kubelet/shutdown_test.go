@@ -28,7 +28,7 @@ func TestGracefulShutdown(t *testing.T) {
 			t.Fatal(err)
 		}
 		defaults, seconds := shutdownDefaults(config) != nil, shutdownSeconds(config)
-files := len(inhibitDelayFiles(config))
+		files := len(inhibitDelayFiles(config))
 		if defaults != c.defaults || seconds != c.seconds || files != c.files {
 			t.Errorf("%s: defaults %t, %d seconds, %d files", c.config, defaults, seconds, files)
 		}

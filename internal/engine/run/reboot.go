@@ -66,6 +66,6 @@ func (e *execution) showOutput(n *node, output string) {
 			}
 			return r
 		}, line)
-e.event(event.Event{Kind: event.Note, Host: n.Host, Step: n.Name, Message: "| " + line})
+		e.event(event.Event{Kind: event.Note, Host: n.Host, Step: n.Name, Message: "| " + line})
 	}
 }

@@ -24,10 +24,10 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 		attempt uint32
 		removed bool
 	}{
-		"its key was repaired":  {"/key", exited, 4, true},
-		"it wrote its own log":  {"/log", exited, 4, false},
-		"another file changed":  {"/other", exited, 4, false},
-		"it runs":               {"/key", running, 4, false},
+		"its key was repaired":   {"/key", exited, 4, true},
+		"it wrote its own log":   {"/log", exited, 4, false},
+		"another file changed":   {"/other", exited, 4, false},
+		"it runs":                {"/key", running, 4, false},
 		"it exited a first time": {"/key", exited, 0, false},
 	} {
 		m := hosttest.New("m1", nil)

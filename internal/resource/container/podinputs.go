@@ -28,8 +28,8 @@ type PodInputs struct {
 	Mounts []string `json:"mounts,omitempty"`
 	// HostFiles lists the files in those mounts that the Pod reads at startup, and whose content no digest covers.
 	// Writers lists the resources of earlier steps that write some of them.
-	HostFiles []string `json:"hostFiles,omitempty"`
-	Writers []resource.ID `json:"-"`
+	HostFiles []string      `json:"hostFiles,omitempty"`
+	Writers   []resource.ID `json:"-"`
 	// AuditLog is the path of the audit log, if the Pod writes one.
 	AuditLog string `json:"auditLog,omitempty"`
 	// RestartOn lists the files in the same step that the manifest's digest covers. If one differs although the

@@ -65,7 +65,7 @@ func (f Follower) successor(ctx context.Context, config *tls.Config) (etcd.Membe
 	}
 	for _, m := range status.Members {
 		if m.ID != status.ID && !m.Learner && len(m.ClientURLs) > 0 &&
-etcd.Unhealthy(ctx, config, m.ClientURLs[0]) == "" {
+			etcd.Unhealthy(ctx, config, m.ClientURLs[0]) == "" {
 			return m, true
 		}
 	}

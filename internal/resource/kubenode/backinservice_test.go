@@ -16,7 +16,7 @@ import (
 // A reboot removes only its own cordon, and an apply does not remove it.
 func TestCordonOfAReboot(t *testing.T) {
 	for _, c := range []struct {
-		name, node          string
+		name, node           string
 		userCordons, staysOn bool
 	}{
 		{name: "not cordoned before", node: free},

@@ -29,7 +29,7 @@ type addressUser struct {
 	id, pod   string
 	created   int64
 	addresses []netip.Addr
-	detached bool // it is no longer connected to the bridge
+	detached  bool // it is no longer connected to the bridge
 }
 
 // leaseSurvey holds a node's leases, and the sandboxes that the runtime listed before and after they were read.

@@ -116,7 +116,7 @@ func (c Command) start(ctx context.Context, env *resource.Env) error {
 	}
 	private := resource.Attributes{Mode: 0o600}
 	if err := errors.Join(env.Files.RemoveAll(commandDir),
-env.Files.Mkdir(commandDir, resource.Attributes{Mode: 0o700}),
+		env.Files.Mkdir(commandDir, resource.Attributes{Mode: 0o700}),
 		env.Files.Write(scriptFile, private, strings.NewReader(c.Script+"\n")),
 		env.Files.Write(wrapperFile, private, strings.NewReader(wrapper)),
 		env.Files.Write(outputFile, private, strings.NewReader("")),

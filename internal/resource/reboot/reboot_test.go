@@ -102,7 +102,7 @@ func TestCommand(t *testing.T) {
 			t.Helper()
 			err := resource.Ensure(t.Context(), env, c)
 			if starts != wantStarts || (err == nil) != (want == "") ||
-err != nil && !strings.Contains(err.Error(), want) {
+				err != nil && !strings.Contains(err.Error(), want) {
 				t.Fatalf("%d starts, %v; want %d starts, %q", starts, err, wantStarts, want)
 			}
 		}
