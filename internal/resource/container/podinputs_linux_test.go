@@ -85,13 +85,14 @@ func restartReason(t *testing.T, r resource.Resource, env *resource.Env) string 
 	t.Helper()
 	o, err := r.Observe(t.Context(), env)
 	succeed(t, err)
-	for _, c := range r.Diff(o) {
-		if !c.Disturbs {
-			t.Errorf("the change %s is not marked as disruptive", c)
-		}
-		return c.Why
+	changes := r.Diff(o)
+	if len(changes) == 0 {
+		return ""
 	}
-	return ""
+	if !changes[0].Disturbs {
+		t.Errorf("the change %s is not marked as disruptive", changes[0])
+	}
+	return changes[0].Why
 }
 
 func TestLostAuditLog(t *testing.T) {
