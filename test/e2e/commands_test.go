@@ -13,6 +13,7 @@ func longCommands() map[string]string {
 	return map[string]string{
 		"restore":               "TestBackups",
 		"etcd recover":          "TestMembersComeAndGo",
+		"node reboot":           "TestReboot",
 		"certificates distrust": "TestRotation",
 		"certificates forget":   "TestRotation",
 	}
