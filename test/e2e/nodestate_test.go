@@ -189,7 +189,7 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 		t.Fatalf("apply without --force exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	o.on(t, "m2", "! test -e "+aside+" && kill -0 "+strings.Join(orphans, " "))
-	o.must(t, "apply", "--yes", "--force")
+	o.must(t, "apply", "--yes", "--force", "--cluster", "e2e")
 	o.on(t, "m2", "test -s "+aside+database+" && ! pgrep -x testserver")
 	o.testserver(t, "m2")
 	o.awaitStarted(t, "older")
@@ -201,7 +201,7 @@ func (o operator) deleteDatabase(t *testing.T) {
 	o.on(t, "m2", "systemctl stop containerd && rm "+containerdRoot+"/io.containerd.metadata.v1.bolt/meta.db && "+
 		"systemctl start containerd")
 	o.awaitHealth(t, false, "the store of containerd is corrupt", "has forgotten Pods that still run")
-	o.must(t, "apply", "--yes", "--force")
+	o.must(t, "apply", "--yes", "--force", "--cluster", "e2e")
 	o.on(t, "m2", "! pgrep -x testserver")
 	o.testserver(t, "m2")
 	o.worksAgain(t, "after-database")
