@@ -76,8 +76,14 @@ type Cluster struct {
 	Backup Backup `json:"backup,omitempty"`
 	// Upgrade adds a pause to minor upgrades, during which you can still roll back.
 	Upgrade Upgrade `json:"upgrade,omitempty"`
-	// Addons configures the components installed in the cluster: CoreDNS, metrics-server, and an optional DNS cache.
+	// Addons configures CoreDNS and metrics-server, and turns on a DNS cache, local storage, LoadBalancer addresses and
+	// an ingress controller.
 	Addons Addons `json:"addons,omitempty"`
+	// Manifests lists your own Kubernetes objects. Objects that are removed from an entry are deleted, except
+	// Namespaces, CustomResourceDefinitions and volumes.
+	Manifests []Manifest `json:"manifests,omitempty"`
+	// Charts lists Helm charts. A chart that is removed from this list is uninstalled.
+	Charts []Chart `json:"charts,omitempty"`
 	// CloudProvider is external for clusters with an external cloud controller manager; none by default.
 	CloudProvider string `json:"cloudProvider,omitempty"`
 }

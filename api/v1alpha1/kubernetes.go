@@ -363,6 +363,12 @@ type Addons struct {
 	NodeLocalDNS NodeLocalDNS `json:"nodeLocalDNS,omitempty"`
 	// MetricsServer serves "kubectl top" and autoscalers.
 	MetricsServer MetricsServer `json:"metricsServer,omitempty"`
+	// LocalStorage provisions PersistentVolumes on the nodes' own disks; off by default.
+	LocalStorage LocalStorage `json:"localStorage,omitempty,omitzero"`
+	// LoadBalancer gives addresses to Services of type LoadBalancer; off by default.
+	LoadBalancer ServiceLoadBalancer `json:"loadBalancer,omitempty,omitzero"`
+	// Ingress serves Ingress and Gateway API objects; off by default.
+	Ingress Ingress `json:"ingress,omitempty,omitzero"`
 }
 
 // CoreDNS configures the cluster DNS.

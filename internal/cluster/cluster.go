@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/limited"
@@ -40,6 +41,8 @@ type Cluster struct {
 	Corefile []byte
 	// CalicoManifest is the content of network.calico.manifest.
 	CalicoManifest []byte
+	// Applications holds the entries of manifests and charts, with their contents.
+	Applications application.Set
 	// PackageKeys holds the public keys from hostPreparation.packageManagers, by package manager.
 	PackageKeys map[string]string
 	// EtcdAccess holds the credentials for an external etcd. It is empty if there is none.

@@ -122,6 +122,14 @@ var (
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
 
+// AddonsReady means that the add-ons on which applications rely are rolled out: local storage, LoadBalancer addresses
+// and the ingress controller. The components of these add-ons provide this goal.
+var AddonsReady = plan.Goal{Name: "storage, load balancer and ingress add-ons"}
+
+// ApplicationReady returns the goal that is reached when the named manifest or chart is applied and its workloads are
+// rolled out. The manifests and charts components provide this goal.
+func ApplicationReady(name string) plan.Goal { return plan.Goal{Name: "application " + name} }
+
 // Quorum returns the goal that is reached when a majority of an etcd cluster's members are healthy. The step that runs
 // each member contributes to this goal.
 func Quorum(e cluster.EtcdCluster) plan.Goal {

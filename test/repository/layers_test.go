@@ -47,7 +47,7 @@ var layers = []string{
 	"cluster/source config/importer",
 	"cluster config/*",
 	"cluster/facts engine/event host/measure",
-	"cluster/rotation",
+	"cluster/application cluster/rotation",
 	"cluster/pki api/v1alpha1/schema",
 	"api/v1alpha1",
 	"cluster/extraargs cluster/timing limited ui/words",

@@ -72,6 +72,9 @@ type Finding struct {
 	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
 	Message  string   `json:"message,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`
+	// Application names the user's manifest or chart that the finding concerns, if any. Such a finding blocks only the
+	// steps of that entry.
+	Application string `json:"application,omitempty"`
 
 	// Blocks, if true, prevents the plan from changing the host, or from changing anything if the finding concerns the
 	// whole cluster.

@@ -71,6 +71,9 @@ type Step struct {
 	Reboot *Reboot
 	// ShowsOutput marks a step whose progress messages are the output of a user's command. Each line becomes a note.
 	ShowsOutput bool
+	// Application names the user's manifest or chart that the step applies, if any. Such a step may fail or be blocked
+	// without delaying the cluster's own steps, which never depend on it.
+	Application string
 	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
 	Reset bool
 	// WithData, with Reset, also deletes etcd data that was not released, and resets the host whatever was observed on

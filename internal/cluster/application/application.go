@@ -1,0 +1,51 @@
+// Package application holds the user's own content from the cluster file: manifests and Helm charts. An entry that
+// cannot be read carries its error, so that it never stops work on the cluster itself.
+package application
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// Set holds all entries of the cluster file, in the file's order.
+type Set struct {
+	Manifests []Manifest
+	Charts    []Chart
+}
+
+// Manifest is an entry of manifests, with its objects.
+type Manifest struct {
+	v1alpha1.Manifest
+	// Wait is the parsed Timeout.
+	Wait time.Duration
+	// Objects lists the objects in the order of their files and lines. Lists are flattened.
+	Objects []Object
+	// Err reports why the entry could not be read, with the file and line. Objects is then empty, and nothing of the
+	// entry may be changed or pruned.
+	Err error
+}
+
+// Object is a Kubernetes object from a user's file.
+type Object struct {
+	// JSON is the whole object. It may hold secrets.
+	JSON json.RawMessage
+	// File is the path relative to the cluster file, and Line is the object's first line in it.
+	File string
+	Line int
+}
+
+// Chart is an entry of charts, with its archive and values.
+type Chart struct {
+	v1alpha1.Chart
+	// Wait is the parsed Timeout.
+	Wait time.Duration
+	// Archive is the chart as a gzipped tar file. A directory is packed reproducibly. For a chart from a repository or
+	// a registry, Archive is nil until the chart has been fetched.
+	Archive []byte
+	// MergedValues is the JSON result of merging ValuesFiles and Values as Helm does. It may hold secrets.
+	MergedValues json.RawMessage
+	// Err reports why the entry could not be read or fetched. The release may then be neither changed nor uninstalled.
+	Err error
+}
