@@ -53,6 +53,9 @@ type Component struct {
 	Reports func(*cluster.Cluster, v1alpha1.Host) []resource.Report
 	// Rollouts returns the component's workloads in the cluster.
 	Rollouts func(*cluster.Cluster, kubeapi.API) []workload.Rollout
+	// Applications returns the reports on the user's manifests or charts, which run on one control plane. The result of
+	// each is a []application.State. It returns none if the cluster file has no such entries.
+	Applications func(*cluster.Cluster, kubeapi.API) []resource.Report
 }
 
 // List holds the components of a cluster.
