@@ -1,5 +1,7 @@
 package v1alpha1
 
+import "strings"
+
 // Manifest is a file or directory of Kubernetes objects that Kubewright applies.
 type Manifest struct {
 	// Name of the entry, a DNS label that is unique among manifests and charts. It labels the entry's objects.
@@ -43,3 +45,6 @@ type Chart struct {
 	// Timeout limits the wait for the release's hooks and workloads, such as 10m; 5m by default.
 	Timeout string `json:"timeout,omitempty"`
 }
+
+// IsRemote reports whether the chart comes from a repository or an OCI registry, and not from a local path.
+func (c Chart) IsRemote() bool { return c.Repository != "" || strings.HasPrefix(c.Chart, "oci://") }

@@ -44,6 +44,8 @@ func (c *Cluster) setDefaults() {
 	c.Runtime = c.RuntimeOf(Host{})
 	c.Runtime.MaxConcurrentDownloads = cmp.Or(c.Runtime.MaxConcurrentDownloads, 3)
 	c.setKubernetesDefaults()
+	c.setAddonDefaults()
+	c.setApplicationDefaults()
 	for i := range c.Files {
 		c.Files[i].Mode = cmp.Or(c.Files[i].Mode, "0644")
 		c.Files[i].Owner = cmp.Or(c.Files[i].Owner, "root:root")
