@@ -81,7 +81,7 @@ func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
 				break
 			}
 			r = Ref{APIVersion: owner.APIVersion, Kind: owner.Kind, Namespace: r.Namespace, Name: owner.Name}
-			if k, err := KindOf(r.APIVersion, r.Kind); err == nil && !k.Namespaced {
+			if k, err := c.Kind(ctx, r.APIVersion, r.Kind); err == nil && !k.Namespaced {
 				r.Namespace = ""
 			}
 		}
@@ -189,11 +189,14 @@ func appendQuotes(why string, quotes []quote) string {
 
 // OneLine makes text from the cluster safe to show: one line of at most 500 printable characters. It shortens long text
 // in the middle, because wrapped errors end with their cause.
-func OneLine(text string) string {
+func OneLine(text string) string { return OneLineOf(text, maxQuote) }
+
+// OneLineOf is like OneLine with another limit.
+func OneLineOf(text string, limit int) string {
 	fields := strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) })
 	line := []rune(strings.Join(fields, " "))
-	if len(line) > maxQuote {
-		return string(line[:maxQuote/2]) + "…" + string(line[len(line)-maxQuote/2+1:])
+	if len(line) > limit {
+		return string(line[:limit/2]) + "…" + string(line[len(line)-limit/2+1:])
 	}
 	return string(line)
 }

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -23,7 +24,8 @@ func (k Kind) resource() schema.GroupVersionResource {
 	return schema.FromAPIVersionAndKind(k.APIVersion, k.Kind).GroupVersion().WithResource(k.Plural)
 }
 
-// kinds lists the kinds that Kubewright uses, so that it needs no API discovery.
+// kinds lists the kinds that every cluster needs, so that they cost no API discovery. Each component lists all of
+// them that are not Made when it prunes. Client.Kind finds the others.
 var kinds = []Kind{
 	{APIVersion: "v1", Kind: "Namespace", Plural: "namespaces"},
 	{APIVersion: "v1", Kind: "Node", Plural: "nodes", Made: true},
@@ -100,9 +102,9 @@ func PodRef(namespace, name string) Ref { return Ref{"v1", "Pod", namespace, nam
 // NameOf returns the namespace and name of a namespaced object: "default/web-1".
 func NameOf(o metav1.Object) string { return o.GetNamespace() + "/" + o.GetName() }
 
-// kind looks up the kind, and checks that the namespace fits its scope.
-func (r Ref) kind() (Kind, error) {
-	k, err := KindOf(r.APIVersion, r.Kind)
+// kindOf looks up an object's kind, and checks that the namespace fits its scope.
+func (c *Client) kindOf(ctx context.Context, r Ref) (Kind, error) {
+	k, err := c.Kind(ctx, r.APIVersion, r.Kind)
 	switch {
 	case err != nil:
 		return Kind{}, err

@@ -42,8 +42,9 @@ type Client struct {
 	rest    *rest.RESTClient
 	dynamic *dynamic.DynamicClient
 	// lost is set after a server failure, so that the Pool switches to another server.
-	lost   atomic.Bool
-	events eventCache
+	lost       atomic.Bool
+	events     eventCache
+	discovered discoveryCache
 }
 
 // Open returns a client for the first ready server in servers ("10.0.0.11:6443"). The kubeconfig must embed its
@@ -112,7 +113,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Get reads an object.
 func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, er
 
 // GetCached is like Get, but reads from the API server's cache (see Cached).
 func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructur
 func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, dryRun bool) (*unstructured.Unstructured,
 	error) {
 	r := RefOf(object)
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +147,7 @@ func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, d
 // Patch patches an object or one of its subresources ("approval", "status").
 func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch []byte,
 	subresources ...string) (*unstructured.Unstructured, error) {
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +168,7 @@ func (c *Client) ListCached(ctx context.Context, of Ref, labels string) ([]unstr
 
 // Each calls do for every object of a kind. It lists them in pages, because there may be very many.
 func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
-	api, err := c.resource(of)
+	api, err := c.resource(ctx, of)
 	if err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstruc
 }
 
 func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unstructured.Unstructured, error) {
-	api, err := c.resource(of)
+	api, err := c.resource(ctx, of)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +250,7 @@ const maxLog = 64 << 10
 
 // Delete deletes an object, and its dependents in the background. A missing object is not an error.
 func (c *Client) Delete(ctx context.Context, r Ref) error {
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -273,7 +274,7 @@ func (c *Client) DeleteGracefully(ctx context.Context, pod *corev1.Pod) error {
 
 func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64) error {
 	r := PodRef(pod.Namespace, pod.Name)
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -298,7 +299,7 @@ func (c *Client) EvictDryRun(ctx context.Context, pod *corev1.Pod) error {
 
 func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error {
 	r := PodRef(pod.Namespace, pod.Name)
-	api, err := c.resource(r)
+	api, err := c.resource(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -325,8 +326,8 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 }
 
 // resource returns the dynamic client for a kind. For lists, an empty namespace selects all namespaces.
-func (c *Client) resource(r Ref) (dynamic.ResourceInterface, error) {
-	k, err := r.kind()
+func (c *Client) resource(ctx context.Context, r Ref) (dynamic.ResourceInterface, error) {
+	k, err := c.kindOf(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,7 @@ package kube
 import (
 	"context"
 	"fmt"
-	"path"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -143,15 +141,11 @@ func each[T any](ctx context.Context, c *Client, of Ref, fields string, do func(
 // read decodes an object or a list straight from the response. Converting it from an unstructured object would cost
 // more, and client-go's typed clients would link every API group into the agent.
 func (c *Client) read(ctx context.Context, r Ref, o metav1.ListOptions, into any) error {
-	k, err := r.kind()
+	k, err := c.kindOf(ctx, r)
 	if err != nil {
 		return err
 	}
-	root := "/api"
-	if strings.Contains(k.APIVersion, "/") {
-		root = "/apis"
-	}
-	request := c.rest.Get().AbsPath(path.Join(root, k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
+	request := c.rest.Get().AbsPath(apiPath(k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
 		Resource(k.Plural).SetHeader("Accept", "application/json")
 	if r.Name != "" {
 		request.Name(r.Name)

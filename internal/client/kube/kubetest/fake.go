@@ -198,7 +198,10 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 			return nil, f
 		}
 	}
-	ref, ok := parsePath(r.URL.Path)
+	if document := a.discovery(r.URL.Path); document != nil {
+		return document, nil
+	}
+	ref, ok := a.parsePath(r.URL.Path)
 	if !ok || path.Base(r.URL.Path) == "log" {
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound,
 			Message: "the server could not find the requested resource"}
@@ -380,7 +383,7 @@ func merge(into, from map[string]any) {
 }
 
 // parsePath parses a request path: /api/v1/… or /apis/GROUP/VERSION/…, then [namespaces/NAMESPACE/]PLURAL[/NAME].
-func parsePath(path string) (kube.Ref, bool) {
+func (a *API) parsePath(path string) (kube.Ref, bool) {
 	p := strings.Split(strings.Trim(path, "/"), "/")
 	var version string
 	switch {
@@ -393,7 +396,7 @@ func parsePath(path string) (kube.Ref, bool) {
 	if len(p) > 2 && p[0] == "namespaces" {
 		namespace, p = p[1], p[2:]
 	}
-	for _, k := range kube.Kinds() {
+	for _, k := range a.kinds() {
 		if k.APIVersion == version && k.Plural == p[0] {
 			r := kube.Ref{APIVersion: version, Kind: k.Kind, Namespace: namespace}
 			if len(p) > 1 {
