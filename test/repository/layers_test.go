@@ -32,6 +32,7 @@ var layers = []string{
 	"resource/container/*",
 	"resource/container/containerd",
 	"resource/*",
+	"resource/workload",
 	"resource/kubenode",
 	"resource/kubeapi",
 	"resource/container resource/credential",

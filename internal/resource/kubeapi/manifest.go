@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -86,18 +87,19 @@ func withoutNulls(value any) any {
 }
 
 // OnlyObjects returns the resources that make a component consist of exactly these objects: the objects in order,
-// followed by the resource that prunes all others.
-func OnlyObjects(api API, component string, objects []Object) []resource.Resource {
+// followed by the resource that prunes all others. If the component can have objects whose kinds are not in
+// kube.Kinds, pass these kinds as extra, even while it has no such objects.
+func OnlyObjects(api API, component string, objects []Object, extra ...metav1.TypeMeta) []resource.Resource {
 	var list []resource.Resource
 	for _, o := range objects {
 		list = append(list, o)
 	}
-	return append(list, NewObjects(api, component, objects))
+	return append(list, NewObjects(api, component, objects, extra...))
 }
 
 // NewObjects returns the resource that prunes all objects of a component except the given ones.
-func NewObjects(api API, component string, objects []Object) Objects {
-	k := Objects{API: api, Component: component}
+func NewObjects(api API, component string, objects []Object, extra ...metav1.TypeMeta) Objects {
+	k := Objects{API: api, Component: component, ExtraKinds: extra}
 	for _, o := range objects {
 		k.Keep = append(k.Keep, o.ID().Name)
 	}

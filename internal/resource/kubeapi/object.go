@@ -174,6 +174,9 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err != nil {
 		return err
 	}
+	if err := AwaitKind(ctx, env, c, kube.RefOf(want), establishTime); err != nil {
+		return k.failed("applying", err)
+	}
 	now, err := c.Apply(ctx, want, false)
 	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
 		return resource.TransientError{Err: k.failed("applying", err)}
@@ -189,6 +192,25 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	}
 	why := deleted.String() + " is being deleted; it is re-created once the deletion is complete"
 	return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), deleted))}
+}
+
+// establishTime limits the wait for the kind of a new CustomResourceDefinition. With several API servers, a definition
+// is established after 5 seconds.
+const establishTime = 30 * time.Second
+
+// AwaitKind waits until the API server serves an object's kind. After the limit, it returns a *kube.UnservedError.
+func AwaitKind(ctx context.Context, env *resource.Env, c *kube.Client, r kube.Ref, limit time.Duration) error {
+	why, err := resource.Poll(ctx, env, 200*time.Millisecond, limit, func(ctx context.Context) (string, error) {
+		_, err := c.Kind(ctx, r.APIVersion, r.Kind)
+		if kube.IsUnserved(err) {
+			return "waiting for the CustomResourceDefinition of " + r.Kind + " to be established", nil
+		}
+		return "", err
+	})
+	if err == nil && why != "" {
+		return &kube.UnservedError{APIVersion: r.APIVersion, Kind: r.Kind}
+	}
+	return err
 }
 
 // failed wraps an API error. It omits the response for a rejected Secret, which may quote the Secret's content.

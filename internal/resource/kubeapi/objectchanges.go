@@ -25,7 +25,12 @@ const (
 	hiddenChanged = "(changed, not shown)"
 	// wholeObject is the field name under which the whole object is shown as text.
 	wholeObject = "content"
+	// lastApplied is the annotation in which kubectl keeps a copy of the whole object.
+	lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 )
+
+// serverMetadata lists the fields of metadata that the server sets.
+var serverMetadata = []string{"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"}
 
 // objectChanges returns the fields that differ between two versions of an object, sorted by path.
 func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
@@ -47,12 +52,10 @@ func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
 func userFields(u *unstructured.Unstructured) map[string]any {
 	o := u.DeepCopy().Object
 	delete(o, "status")
-	for _, name := range []string{"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp",
-		"selfLink"} {
+	for _, name := range serverMetadata {
 		unstructured.RemoveNestedField(o, "metadata", name)
 	}
-	for _, name := range []string{"kubectl.kubernetes.io/last-applied-configuration",
-		"deprecated.daemonset.template.generation"} {
+	for _, name := range []string{lastApplied, "deprecated.daemonset.template.generation"} {
 		unstructured.RemoveNestedField(o, "metadata", "annotations", name)
 	}
 	return o
@@ -219,6 +222,10 @@ type secrets string
 func (s secrets) hide(path, value string) bool {
 	if s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData.")) ||
 		strings.Contains(value, "PRIVATE KEY-----") {
+		return true
+	}
+	// Like kubectl, other tools keep a JSON copy of the object in an annotation.
+	if s == secretKind && strings.HasPrefix(path, "metadata.annotations") && strings.Contains(value, "{") {
 		return true
 	}
 	// The value of an environment variable is judged by the variable's name: env[DB_PASSWORD].value.

@@ -30,7 +30,12 @@ import (
 // Their other effects on a write are irrelevant while no write is needed, although a dry run would show them as desired
 // changes.
 func alreadyApplied(live, want *unstructured.Unstructured) bool {
-	owned := appliedFields(live, want.GetAPIVersion())
+	return appliedBy(kube.FieldManager, live, want)
+}
+
+// appliedBy is alreadyApplied for any field manager.
+func appliedBy(manager string, live, want *unstructured.Unstructured) bool {
+	owned := appliedFields(manager, live, want.GetAPIVersion())
 	if owned == nil {
 		return false
 	}
@@ -50,16 +55,16 @@ func alreadyApplied(live, want *unstructured.Unstructured) bool {
 	return fieldApplied(owned, live.Object, applied)
 }
 
-// appliedFields returns the fields that Kubewright owns through server-side apply (FieldsV1 in
+// appliedFields returns the fields that a manager owns through server-side apply (FieldsV1 in
 // https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/), or nil if they are not known
 // for this API version.
-func appliedFields(live *unstructured.Unstructured, apiVersion string) map[string]any {
+func appliedFields(manager string, live *unstructured.Unstructured, apiVersion string) map[string]any {
 	entries, _, _ := unstructured.NestedFieldNoCopy(live.Object, "metadata", "managedFields")
 	list, _ := entries.([]any)
 	var fields map[string]any
 	for _, item := range list {
 		e, _ := item.(map[string]any)
-		if e["manager"] != kube.FieldManager || e["operation"] != "Apply" || e["subresource"] != nil {
+		if e["manager"] != manager || e["operation"] != "Apply" || e["subresource"] != nil {
 			continue
 		}
 		if fields != nil || e["apiVersion"] != apiVersion || e["fieldsType"] != "FieldsV1" {

@@ -28,6 +28,9 @@ type Objects struct {
 	Component string `json:"component"`
 	// Keep lists the desired objects by the names in Object.ID: "ConfigMap kube-system/coredns".
 	Keep []string `json:"keep,omitempty"`
+	// ExtraKinds lists kinds to prune in addition to kube.Kinds. Their objects are deleted first, in reverse order of
+	// this list. A kind that the API server does not serve has no objects.
+	ExtraKinds []metav1.TypeMeta `json:"extraKinds,omitempty"`
 }
 
 // listsAtOnce is the number of kinds that are listed concurrently. Each list takes a millisecond or two, mostly spent
@@ -63,6 +66,9 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 // deleted with their owners.
 func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, error) {
 	kinds := slices.DeleteFunc(kube.Kinds(), func(kind kube.Kind) bool { return kind.Made })
+	for _, extra := range k.ExtraKinds {
+		kinds = append(kinds, kube.Kind{APIVersion: extra.APIVersion, Kind: extra.Kind})
+	}
 	found := make([][]kube.Ref, len(kinds))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(listsAtOnce)
@@ -70,6 +76,10 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 		g.Go(func() error {
 			objects, err := c.List(ctx, kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}, ComponentLabel+"="+
 				k.Component+","+ManagedByLabel+"="+ManagedBy)
+			// A kind that was discovered earlier is not found once its definition is deleted.
+			if _, unknown := kube.KindOf(kind.APIVersion, kind.Kind); unknown != nil && kube.IsNotFound(err) {
+				return nil
+			}
 			if err != nil {
 				return MarkTransient(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
 			}

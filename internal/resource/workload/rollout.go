@@ -198,10 +198,11 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 		// that.
 		available = max(number("status", "numberAvailable"), number("status", "numberReady"))
 	}
+	held := heldBack(u, want)
 	switch {
-	case updated < want-missing:
+	case updated < want-missing-held:
 		return fmt.Sprintf("%d of %d Pods are up to date", updated, want)
-	case u.GetKind() == "Deployment" && number("status", "replicas") > updated:
+	case u.GetKind() == "Deployment" && held == 0 && number("status", "replicas") > updated:
 		return fmt.Sprintf("%d outdated Pods still exist", number("status", "replicas")-updated)
 	case available < want-missing:
 		return fmt.Sprintf("%d of %d Pods are available", available, want)

@@ -1,0 +1,135 @@
+package kubeapi
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Limits of a change to a user's object, as the plan shows it.
+const maxDiffLines, maxDiffLine = 200, 300
+
+// UserObject decodes an object from a manifest or a chart, and prepares it for server-side apply. It removes the fields
+// that the server or a controller owns, so that they never count as drift. It moves a Secret's stringData to data,
+// because the server does not remove a key that was dropped from stringData. Errors contain no secrets.
+func UserObject(text []byte) (*unstructured.Unstructured, error) {
+	u := &unstructured.Unstructured{}
+	if u.UnmarshalJSON(text) != nil || u.GetAPIVersion() == "" || u.GetName() == "" { // that error quotes the text
+		return nil, fmt.Errorf("the object needs apiVersion, kind and metadata.name")
+	}
+	delete(u.Object, "status")
+	for _, name := range serverMetadata {
+		unstructured.RemoveNestedField(u.Object, "metadata", name)
+	}
+	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", lastApplied)
+	unstructured.RemoveNestedField(u.Object, "spec", "template", "metadata", "creationTimestamp")
+	if u.GetKind() == "ClusterRole" && u.Object["aggregationRule"] != nil {
+		delete(u.Object, "rules")
+	}
+	if u.GetAPIVersion() == "v1" && u.GetKind() == secretKind {
+		return u, mergeStringData(u.Object)
+	}
+	return u, nil
+}
+
+// mergeStringData checks a Secret's values, which the API server would quote in its errors, and encodes stringData.
+func mergeStringData(secret map[string]any) error {
+	merged := map[string]any{}
+	for _, field := range []string{"data", "stringData"} {
+		values, isMap := secret[field].(map[string]any)
+		if !isMap && secret[field] != nil {
+			return fmt.Errorf("%s must be a map", field)
+		}
+		for _, key := range keysOfBoth(values, nil) {
+			value, isString := values[key].(string)
+			if !isString && values[key] != nil {
+				return fmt.Errorf("%s.%s must be a string; put the value in quotes", field, kube.OneLine(key))
+			}
+			content := []byte(value)
+			if field == "data" {
+				var err error
+				if content, err = base64.StdEncoding.DecodeString(value); err != nil {
+					return fmt.Errorf("data.%s is not valid base64; use stringData for plain text", kube.OneLine(key))
+				}
+			}
+			merged[key] = base64.StdEncoding.EncodeToString(content)
+		}
+		delete(secret, field)
+	}
+	if len(merged) > 0 {
+		secret["data"] = merged
+	}
+	return nil
+}
+
+// Comparison describes how an object in the cluster differs from the desired one.
+type Comparison struct {
+	// Live is the object in the cluster. It is nil if the object, its namespace or its kind does not exist.
+	Live *unstructured.Unstructured
+	// Changes lists the fields that an apply would change, with secrets masked. It is empty if Live is nil.
+	Changes []resource.Change
+}
+
+// Compare reads an object and finds the fields that a forced server-side apply by a field manager would change. It uses
+// a dry run, unless the live object shows that nothing changes. Get want from UserObject, and set its namespace if
+// kube.Client.Kind says that it needs one. If the dry run fails, the result still has Live. The error may quote the
+// object, so show it only through SafeMessage.
+func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string) (Comparison, error) {
+	for range compareAttempts {
+		live, err := c.Get(ctx, kube.RefOf(want))
+		switch {
+		case kube.IsNotFound(err):
+			return Comparison{}, nil
+		case err != nil:
+			return Comparison{}, err
+		case appliedBy(manager, live, want):
+			return Comparison{Live: live}, nil
+		}
+		trial, err := c.ApplyStrict(ctx, want, manager, true)
+		if err != nil {
+			return Comparison{Live: live}, err
+		}
+		if live.GetResourceVersion() == trial.GetResourceVersion() { // otherwise it changed between the requests
+			return Comparison{Live: live, Changes: FieldChanges(live, trial)}, nil
+		}
+	}
+	return Comparison{}, fmt.Errorf("another client keeps modifying %s", kube.RefOf(want))
+}
+
+// FieldChanges lists the fields that differ between two versions of a user's object. Secrets are masked, long
+// differences are shortened, and control characters are replaced.
+func FieldChanges(before, after *unstructured.Unstructured) []resource.Change {
+	var changes []resource.Change
+	for _, f := range objectChanges(before, after) {
+		c := f.change()
+		c.What, c.Old, c.New = printable(c.What), printable(c.Old), printable(c.New)
+		if more := len(c.Lines) - maxDiffLines; more > 0 {
+			c.Lines = append(c.Lines[:maxDiffLines], fmt.Sprintf("@@ %d more lines @@", more))
+		}
+		for i, line := range c.Lines {
+			c.Lines[i] = printable(line)
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// printable shortens a line and replaces its control characters. Unlike kube.OneLine, it keeps the indentation.
+func printable(line string) string {
+	if r := []rune(line); len(r) > maxDiffLine {
+		line = string(r[:maxDiffLine]) + "…"
+	}
+	return strings.Map(func(r rune) rune {
+		if r != '\t' && !unicode.IsPrint(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, line)
+}
