@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
 )
 
 // position is a location in a file. Lines and columns start at 1.
@@ -34,6 +36,8 @@ type document struct {
 	values           int  // values visited in free-form fields
 	stopped          bool // decoding ended early at a limit
 	notYAML          bool
+	// chartValues converts the inline values of all charts, which share its limits.
+	chartValues kubeyaml.Converter
 }
 
 func newDocument(file string) *document {
@@ -231,6 +235,10 @@ func fieldsOf(t reflect.Type) map[string]int {
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
 		d.reject(field, "a map", "it is %s", kindOf(n))
+		return
+	}
+	if isChartValues(field) {
+		v.Set(reflect.ValueOf(d.decodeChartValues(n, field)))
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {

@@ -156,14 +156,19 @@ func (v *validation) checkRegistryDir(c *Cluster) {
 		return
 	}
 	v.matches(field, dir, plainPath, "a path of letters, digits, and _ . -")
-	others := []string{c.Etcd.DataDir, c.Etcd.Events.DataDir, "/var/lib/kubelet", "/var/lib/kubewright"}
-	for _, h := range c.Hosts {
-		others = append(others, c.RuntimeOf(h).Root)
-	}
-	for _, other := range others {
+	for _, other := range c.directoriesOfReset() {
 		if other != "" && (strings.HasPrefix(dir+"/", other+"/") || strings.HasPrefix(other, dir+"/")) {
 			v.reject(field, "a dedicated directory", "%s overlaps with %s, which a reset empties", dir, other)
 			return
 		}
 	}
+}
+
+// directoriesOfReset returns the directories that a reset empties. An unused one is "".
+func (c *Cluster) directoriesOfReset() []string {
+	dirs := []string{c.Etcd.DataDir, c.Etcd.Events.DataDir, "/var/lib/kubelet", "/var/lib/kubewright"}
+	for _, h := range c.Hosts {
+		dirs = append(dirs, c.RuntimeOf(h).Root)
+	}
+	return dirs
 }

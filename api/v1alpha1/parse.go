@@ -5,10 +5,10 @@ import (
 	"errors"
 	"io"
 	"reflect"
-	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
 )
 
 // Parse parses and validates a cluster file. name is used in messages. If the file is invalid, the error is an
@@ -52,13 +52,6 @@ func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, e
 	return c, warnings, nil
 }
 
-// yamlLine matches the line number and message in an error from the YAML library.
-var yamlLine = lazyRegexp(`line (\d+): (.*)`)
-
-// countedFromZero matches errors from the YAML library's parser, which numbers lines from 0. Its scanner numbers them
-// from 1.
-var countedFromZero = lazyRegexp(`^did not find expected (key|node content|'-' indicator|',' or |<document start>)`)
-
 // read parses the file into a YAML tree. On failure, it records a problem and returns nil.
 func (d *document) read(content []byte) *yaml.Node {
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
@@ -82,14 +75,9 @@ func (d *document) read(content []byte) *yaml.Node {
 			return nil
 		}
 	}
-	wrong := strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := yamlLine().FindStringSubmatch(err.Error()); m != nil {
-		if line, err := strconv.Atoi(m[1]); err == nil {
-			if wrong = m[2]; countedFromZero().MatchString(wrong) {
-				line++
-			}
-			d.positions[""] = position{line, 1}
-		}
+	line, wrong := kubeyaml.SplitError(err)
+	if line > 0 {
+		d.positions[""] = position{line, 1}
 	}
 	d.notYAML = true
 	d.reject("", "YAML", "invalid YAML: %s", wrong)

@@ -66,6 +66,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
 	v.checkOwnRegistry(c)
+	v.checkApplications(c)
 	v.warnAboutAPINames(c)
 	v.checkControlCharacters()
 	v.checkBooleans()

@@ -60,6 +60,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.duration("upgrade.soak", c.Upgrade.Soak, 0, maxSoak)
 	v.checkAddons(c.Addons)
 	v.checkNodeLocalDNS(c)
+	v.checkOptionalAddons(c)
 	v.checkMonitoring(c)
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
 	v.warnAboutVersion(c.KubernetesVersion)

@@ -51,7 +51,7 @@ var layers = []string{
 	"cluster/application cluster/rotation",
 	"cluster/pki api/v1alpha1/schema",
 	"api/v1alpha1",
-	"cluster/extraargs cluster/timing limited ui/words",
+	"cluster/extraargs cluster/kubeyaml cluster/timing limited ui/words",
 }
 
 // upwardTestImports lists the exceptions for tests: those in the first folder may import packages in the second.
