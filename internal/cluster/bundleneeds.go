@@ -13,6 +13,10 @@ func (c *Cluster) OptionalComponents() []string {
 	for _, h := range c.Hosts {
 		names = append(names, c.OptionalComponentsOf(h)...)
 	}
+	// No host needs Helm for itself, so a bundle without it blocks only the charts.
+	if len(c.Charts) > 0 {
+		names = append(names, "helm")
+	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -28,6 +32,24 @@ func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 	}
 	if IsRegistry(h) {
 		names = append(names, "registry")
+	}
+	if c.IsNode(h) {
+		names = append(names, c.optionalAddons()...)
+	}
+	return names
+}
+
+// optionalAddons returns the names of the optional components that hold the images of enabled add-ons.
+func (c *Cluster) optionalAddons() []string {
+	var names []string
+	if c.Addons.LocalStorage.Enabled {
+		names = append(names, "local-storage")
+	}
+	if c.Addons.LoadBalancer.Enabled() {
+		names = append(names, "metallb")
+	}
+	if c.Addons.Ingress.Enabled {
+		names = append(names, "traefik")
 	}
 	return names
 }

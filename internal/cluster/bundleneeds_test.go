@@ -31,3 +31,23 @@ func TestOptionalComponents(t *testing.T) {
 		}
 	}
 }
+
+// A host's needs can block the host, so they must not include Helm.
+func TestOptionalComponentsOfAddonsAndCharts(t *testing.T) {
+	worker := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker}}
+	balancer := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.LoadBalancer}}
+	c := &Cluster{Cluster: &v1alpha1.Cluster{Hosts: []v1alpha1.Host{worker, balancer},
+		Charts: []v1alpha1.Chart{{Name: "web"}},
+		Addons: v1alpha1.Addons{LocalStorage: v1alpha1.LocalStorage{Enabled: true},
+			LoadBalancer: v1alpha1.ServiceLoadBalancer{Addresses: []string{"192.0.2.200"}},
+			Ingress:      v1alpha1.Ingress{Enabled: true}}}}
+	for want, names := range map[string][]string{
+		"helm local-storage metallb traefik": c.OptionalComponents(),
+		"local-storage metallb traefik":      c.OptionalComponentsOf(worker),
+		"":                                   c.OptionalComponentsOf(balancer),
+	} {
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
