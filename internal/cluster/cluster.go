@@ -86,8 +86,22 @@ type File struct {
 const MaxFile = 4 << 20
 
 // Load reads the files and passwords that a cluster file refers to. Relative paths are resolved against dir.
+// An unreadable manifest or chart is not an error: its entry in Applications holds the reason.
 func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, error) {
-	c := &Cluster{Cluster: spec}
+	c, err := LoadWithoutApplications(ctx, spec, dir)
+	c.Applications = LoadApplications(spec, dir)
+	return c, err
+}
+
+// LoadApplications reads the local files of manifests and charts, and no other file or password.
+func LoadApplications(spec *v1alpha1.Cluster, dir string) application.Set {
+	return application.Load(spec, func(name string) string { return Resolve(dir, name) })
+}
+
+// LoadWithoutApplications is like Load, but skips the files of manifests and charts, which can be large. Their entries
+// have the error application.ErrNotLoaded.
+func LoadWithoutApplications(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, error) {
+	c := &Cluster{Cluster: spec, Applications: application.Declared(spec)}
 	var errs []error
 	for i, r := range spec.Registries {
 		loaded := Registry{Registry: r}

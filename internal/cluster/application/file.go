@@ -1,0 +1,147 @@
+package application
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/limited"
+)
+
+// Limits of one entry. docs/reference/limits.md lists them.
+const (
+	// maxFile limits a manifest file, a values file, a chart archive, and a file in a chart.
+	maxFile = 16 * limited.MiB
+	// maxTotal limits all files of a manifest, and an unpacked chart.
+	maxTotal = 64 * limited.MiB
+	// maxFiles limits the files and subdirectories, and maxDirDepth their nesting.
+	maxFiles    = 10_000
+	maxDirDepth = 32
+	maxObjects  = 5000
+)
+
+// file is a file or directory of the user's.
+type file struct {
+	name string // as the cluster file names it, for messages
+	path string // on this computer
+}
+
+func (f file) child(name string) file {
+	return file{path.Join(f.name, name), filepath.Join(f.path, name)}
+}
+
+// errorAt returns an error about a line of the file, or about the whole file if line is 0.
+func (f file) errorAt(line int, format string, a ...any) error {
+	place := f.name
+	if line > 0 {
+		place = fmt.Sprintf("%s:%d", f.name, line)
+	}
+	return errors.New(strings.Map(func(r rune) rune { // names from the disk must not control the terminal
+		if unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, place+": "+fmt.Sprintf(format, a...)))
+}
+
+// wrap adds the file's name to an error from reading or parsing it.
+func (f file) wrap(err error) error {
+	if mistake, is := errors.AsType[kubeyaml.Error](err); is {
+		return f.errorAt(mistake.Line, "%s", mistake.Message)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.errorAt(0, "no such file or directory; paths are relative to the cluster file")
+	}
+	if failed, is := errors.AsType[*fs.PathError](err); is {
+		err = failed.Err
+	}
+	return f.errorAt(0, "%v", err)
+}
+
+// read returns the content of a regular file. Opening anything else, such as a named pipe, could block.
+func (f file) read() ([]byte, error) {
+	info, err := os.Stat(f.path)
+	if err != nil {
+		return nil, f.wrap(err)
+	}
+	if !info.Mode().IsRegular() {
+		return nil, f.errorAt(0, "not a regular file")
+	}
+	content, err := limited.ReadFile(f.path, maxFile)
+	if err != nil {
+		return nil, f.wrap(err)
+	}
+	return content, nil
+}
+
+// documents parses the file's content, which may be in UTF-16.
+func (f file) documents(content []byte) ([]*yaml.Node, error) {
+	text, _ := v1alpha1.Text(content)
+	documents, err := kubeyaml.Documents(text)
+	if err != nil {
+		return nil, f.wrap(err)
+	}
+	return documents, nil
+}
+
+// walker reads the files below a directory, depth first and sorted by name. It follows symbolic links.
+type walker struct {
+	root file
+	// include reports whether to read a file or to enter a directory. relative is its path below root.
+	include func(f file, relative string, isDir bool) (bool, error)
+	visit   func(f file, relative string, content []byte) error
+
+	files int
+	size  limited.Size
+}
+
+func (w *walker) walk(relative string) error {
+	dir := w.root.child(relative)
+	if strings.Count(relative, "/") >= maxDirDepth {
+		return w.root.errorAt(0, "directories are nested more than %d deep; check for a symbolic link that loops",
+			maxDirDepth)
+	}
+	entries, err := os.ReadDir(dir.path)
+	if err != nil {
+		return dir.wrap(err)
+	}
+	if w.files += len(entries); w.files > maxFiles {
+		return w.root.errorAt(0, "more than %d files; check that it is the right directory", maxFiles)
+	}
+	for _, entry := range entries {
+		if err := w.walkEntry(path.Join(relative, entry.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *walker) walkEntry(relative string) error {
+	f := w.root.child(relative)
+	info, err := os.Stat(f.path)
+	// A broken link may have led to a directory. Reading it as one reports the error, unless it is excluded.
+	isDir := err != nil || info.IsDir()
+	if included, err := w.include(f, relative, isDir); err != nil || !included {
+		return err
+	}
+	if isDir {
+		return w.walk(relative)
+	}
+	content, err := f.read()
+	if err != nil {
+		return err
+	}
+	if w.size += limited.Size(len(content)); w.size > maxTotal {
+		return w.root.wrap(limited.TooLargeError{Limit: maxTotal})
+	}
+	return w.visit(f, relative, content)
+}

@@ -1,0 +1,48 @@
+package application
+
+import (
+	"errors"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// ErrNotLoaded is the error of every entry in the result of Declared.
+var ErrNotLoaded = errors.New("this command does not read the files of manifests and charts")
+
+// Declared returns the entries of a cluster file without reading their files. Each has the error ErrNotLoaded, so that
+// none can be mistaken for an entry without objects.
+func Declared(spec *v1alpha1.Cluster) Set {
+	var s Set
+	for _, m := range spec.Manifests {
+		wait, _ := time.ParseDuration(m.Timeout) // the cluster file is valid
+		s.Manifests = append(s.Manifests, Manifest{Manifest: m, Wait: wait, Err: ErrNotLoaded})
+	}
+	for _, c := range spec.Charts {
+		wait, _ := time.ParseDuration(c.Timeout)
+		s.Charts = append(s.Charts, Chart{Chart: c, Wait: wait, Err: ErrNotLoaded})
+	}
+	return s
+}
+
+// Load returns the entries of a cluster file with the contents of their local files. resolve converts a path in the
+// cluster file to a path on this computer. A failure is recorded in the Err of its entry.
+func Load(spec *v1alpha1.Cluster, resolve func(string) string) Set {
+	s := Declared(spec)
+	for i := range s.Manifests {
+		m := &s.Manifests[i]
+		m.Objects, m.Err = readManifest(m.Manifest, file{m.Path, resolve(m.Path)})
+	}
+	for i := range s.Charts {
+		s.Charts[i].Err = s.Charts[i].load(resolve)
+	}
+	return s
+}
+
+func (c *Chart) load(resolve func(string) string) (err error) {
+	if c.MergedValues, err = mergeValues(c.Chart, resolve); err != nil || c.IsRemote() {
+		return err
+	}
+	c.Archive, err = readChart(file{c.Chart.Chart, resolve(c.Chart.Chart)})
+	return err
+}

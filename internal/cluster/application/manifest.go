@@ -1,0 +1,175 @@
+package application
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+)
+
+const kustomizeAdvice = `Kustomize is not supported; write the output of "kubectl kustomize" to a file, ` +
+	"and use that file as the path"
+
+// readManifest returns the objects in a file or directory. It returns none if there is any error.
+func readManifest(m v1alpha1.Manifest, root file) ([]Object, error) {
+	p := newManifestParser(m.Namespace)
+	if err := p.read(root); err != nil {
+		return nil, err
+	}
+	if len(p.objects) == 0 {
+		return nil, root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
+			"To delete all objects of %s, remove it from manifests", m.Name)
+	}
+	return p.objects, nil
+}
+
+// isManifestFile reports whether a file or subdirectory belongs to a manifest.
+func isManifestFile(f file, relative string, isDir bool) (bool, error) {
+	switch name := path.Base(relative); {
+	case strings.HasPrefix(name, "."):
+		return false, nil
+	case isDir:
+		return true, nil
+	case name == "kustomization.yaml" || name == "kustomization.yml" || name == "Kustomization":
+		return false, f.errorAt(0, kustomizeAdvice)
+	case name == chartFile:
+		return false, f.errorAt(0, "the directory is a Helm chart; list it in charts instead of manifests")
+	default:
+		return slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(path.Ext(name))), nil
+	}
+}
+
+// identity distinguishes the objects of a cluster.
+type identity struct{ group, kind, namespace, name string }
+
+// manifestParser collects the objects of one entry.
+type manifestParser struct {
+	namespace string // for objects that name none
+	converter kubeyaml.Converter
+	objects   []Object
+	defined   map[identity]Object
+}
+
+func newManifestParser(namespace string) *manifestParser {
+	return &manifestParser{namespace: namespace, defined: map[identity]Object{}}
+}
+
+func (p *manifestParser) read(root file) error {
+	if info, err := os.Stat(root.path); err == nil && info.IsDir() {
+		w := walker{root: root, include: isManifestFile,
+			visit: func(f file, _ string, content []byte) error { return p.parse(f, content) }}
+		return w.walk("")
+	}
+	content, err := root.read()
+	if err != nil {
+		return err
+	}
+	return p.parse(root, content)
+}
+
+func (p *manifestParser) parse(f file, content []byte) error {
+	documents, err := f.documents(content)
+	if err != nil {
+		return err
+	}
+	for _, n := range documents {
+		value, err := p.converter.Value(n)
+		if err != nil {
+			return f.wrap(err)
+		}
+		if err := p.add(f, n, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add adds an object, or the items of a list. value is the converted form of n.
+func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
+	object, ok := value.(map[string]any)
+	if !ok {
+		return f.errorAt(n.Line, "expected a Kubernetes object, with apiVersion, kind and metadata")
+	}
+	if items, isList := listItems(object); isList {
+		for i, item := range items {
+			if err := p.add(f, itemNode(n, i), item); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	id, problem := identify(object)
+	if problem != "" {
+		return f.errorAt(n.Line, "%s", problem)
+	}
+	id.namespace = cmp.Or(id.namespace, p.namespace)
+	if first, twice := p.defined[id]; twice {
+		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s:%d; remove one of them", id.kind, id.name,
+			first.File, first.Line)
+	}
+	if len(p.objects) == maxObjects {
+		return f.errorAt(n.Line, "the manifest has more than %d objects; split it into several entries", maxObjects)
+	}
+	content, err := json.Marshal(object)
+	if err != nil {
+		return f.wrap(err)
+	}
+	p.defined[id] = Object{JSON: content, File: f.name, Line: n.Line}
+	p.objects = append(p.objects, p.defined[id])
+	return nil
+}
+
+// listItems returns the items of a List or of a typed list such as PodList, and reports whether the object is one. An
+// object with a name is not a list, because the kind of a custom resource can also end in "List".
+func listItems(object map[string]any) ([]any, bool) {
+	kind, _ := object["kind"].(string)
+	metadata, _ := object["metadata"].(map[string]any)
+	items, hasItems := object["items"].([]any)
+	return items, hasItems && (kind == "List" || strings.HasSuffix(kind, "List") && metadata["name"] == nil)
+}
+
+// itemNode returns the node of a list's item. If the items come from a merge key, it returns the list's node.
+func itemNode(list *yaml.Node, index int) *yaml.Node {
+	fields := kubeyaml.Dereference(list).Content
+	for i := 0; i+1 < len(fields); i += 2 {
+		if items := kubeyaml.Dereference(fields[i+1]).Content; fields[i].Value == "items" && index < len(items) {
+			return items[index]
+		}
+	}
+	return list
+}
+
+// identify returns the identity of an object, or the reason why it has none.
+func identify(object map[string]any) (id identity, problem string) {
+	metadata, _ := object["metadata"].(map[string]any)
+	text := func(field string, value any, required bool) string {
+		s, isText := value.(string)
+		switch {
+		case value != nil && !isText:
+			problem = cmp.Or(problem, field+" is not a string; put it in quotes")
+		case s == "" && required:
+			problem = cmp.Or(problem, "the object has no "+field)
+		}
+		return s
+	}
+	if group, _, grouped := strings.Cut(text("apiVersion", object["apiVersion"], true), "/"); grouped {
+		id.group = group
+	}
+	id.kind = text("kind", object["kind"], true)
+	id.name = text("metadata.name", metadata["name"], true)
+	id.namespace = text("metadata.namespace", metadata["namespace"], false)
+	switch {
+	case id.group == "kustomize.config.k8s.io":
+		return id, kustomizeAdvice
+	case id.name == "" && metadata["generateName"] != nil:
+		return id, "metadata.generateName would create another object on every apply; set metadata.name instead"
+	}
+	return id, problem
+}

@@ -1,0 +1,89 @@
+package application
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/kubewright/kubewright/internal/limited"
+)
+
+// readChart returns the archive of a chart that is a directory or an archive.
+func readChart(f file) (archive []byte, err error) {
+	switch info, statErr := os.Stat(f.path); {
+	case errors.Is(statErr, fs.ErrNotExist):
+		return nil, f.errorAt(0, "no such file or directory; paths are relative to the cluster file. "+
+			"For a chart from a repository, set repository and version")
+	case statErr == nil && info.IsDir():
+		archive, err = pack(f)
+	default:
+		archive, err = f.read()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if _, err := InspectChart(archive); err != nil {
+		return nil, f.wrap(err)
+	}
+	return archive, nil
+}
+
+// pack returns a chart's directory as an archive that depends only on the names and contents of its files.
+func pack(dir file) ([]byte, error) {
+	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {
+		return nil, dir.errorAt(0, "the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
+	}
+	rules, err := readIgnoreRules(dir.child(".helmignore"))
+	if err != nil {
+		return nil, err
+	}
+	root, err := filepath.EvalSymlinks(dir.path)
+	if err != nil {
+		return nil, dir.wrap(err)
+	}
+	var archive bytes.Buffer
+	zip := gzip.NewWriter(&archive)
+	files := tar.NewWriter(zip)
+	w := walker{root: dir}
+	w.include = func(f file, relative string, isDir bool) (bool, error) {
+		if rules.ignores(relative, isDir) {
+			return false, nil
+		}
+		return true, checkInside(root, f)
+	}
+	w.visit = func(_ file, relative string, content []byte) error {
+		// Helm ignores the name of the top directory.
+		err := files.WriteHeader(&tar.Header{Name: "chart/" + relative, Mode: 0o644, Size: int64(len(content))})
+		if err == nil {
+			_, err = files.Write(content)
+		}
+		return err
+	}
+	if err := w.walk(""); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(files.Close(), zip.Close()); err != nil {
+		return nil, dir.wrap(err)
+	}
+	if limited.Size(archive.Len()) > maxFile {
+		return nil, dir.errorAt(0, "the packed chart is larger than %s; exclude files in .helmignore", maxFile)
+	}
+	return archive.Bytes(), nil
+}
+
+// checkInside refuses a symbolic link that leaves the chart, through which a downloaded chart could copy any of the
+// user's files into the cluster. root is the chart's path, without symbolic links.
+func checkInside(root string, f file) error {
+	target, err := filepath.EvalSymlinks(f.path)
+	if err != nil {
+		return f.wrap(err)
+	}
+	if relative, err := filepath.Rel(root, target); err != nil || !filepath.IsLocal(relative) {
+		return f.errorAt(0, "the symbolic link leads out of the chart; copy its target, or list it in .helmignore")
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package application
+
+import (
+	"encoding/json"
+	"maps"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+)
+
+// mergeValues returns a JSON object with the values of all documents in a chart's values files, and its inline values.
+func mergeValues(c v1alpha1.Chart, resolve func(string) string) (json.RawMessage, error) {
+	var converter kubeyaml.Converter
+	var merged map[string]any
+	for _, name := range c.ValuesFiles {
+		f := file{name, resolve(name)}
+		content, err := f.read()
+		if err != nil {
+			return nil, err
+		}
+		documents, err := f.documents(content)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range documents {
+			value, err := converter.Value(n)
+			if err != nil {
+				return nil, f.wrap(err)
+			}
+			values, ok := value.(map[string]any)
+			if !ok {
+				return nil, f.errorAt(n.Line, "expected a map of values, such as replicas: 2")
+			}
+			merged = merge(merged, values)
+		}
+	}
+	return json.Marshal(merge(merged, c.Values))
+}
+
+// merge returns base with the values of override, and changes neither. Maps are merged, and all other values are
+// replaced. A null is kept, because Helm uses it to delete one of the chart's defaults.
+func merge(base, override map[string]any) map[string]any {
+	merged := map[string]any{}
+	maps.Copy(merged, base)
+	for key, value := range override {
+		below, wasMap := merged[key].(map[string]any)
+		if above, isMap := value.(map[string]any); isMap && wasMap {
+			value = merge(below, above)
+		}
+		merged[key] = value
+	}
+	return merged
+}
