@@ -10,5 +10,8 @@
 // lock, and only after every blob that it references has been stored. An interrupted operation therefore leaves the
 // store in either the old or the new state. Prune removes leftover files.
 //
+// The subdirectory "collected" is a second image layout. It holds collections: the charts and images of users'
+// applications.
+//
 // This package only stores and describes software. Package build creates it, and other packages install it on hosts.
 package bundle

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -18,24 +19,30 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Export writes bundles to w as a zstd-compressed tar archive of an OCI image layout, with the index before the blobs.
-// The output is deterministic. Every blob is verified against its digest while it is copied. If progress is not nil, it
-// is called with the bytes read so far and the total.
-func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, progress func(bytes, total int64)) error {
+// Export writes bundles and collections to w as a zstd-compressed tar archive of an OCI image layout, with the index
+// before the blobs. The output is deterministic. Every blob is verified against its digest while it is copied. If
+// progress is not nil, it is called with the bytes read so far and the total.
+func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, progress func(bytes, total int64),
+	collections ...*Collection) error {
 	release, err := s.readLock(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
 	root := rootIndex(slices.Clone(bundles))
+	for _, c := range collections {
+		root.Manifests = append(root.Manifests, c.descriptor)
+	}
 	index, err := json.MarshalIndent(root, "", "  ")
 	if err != nil {
 		return err
 	}
-	blobs, err := s.reachable(root)
-	if err != nil {
+	ofBundles, bundlesErr := s.reachable(root)
+	blobs, err := s.reachableCollected(collectionsOf(root))
+	if err := errors.Join(bundlesErr, err); err != nil {
 		return fmt.Errorf("%w; run \"kubewright bundle verify\" for details", err)
 	}
+	maps.Copy(blobs, ofBundles)
 	var total, done int64
 	hashes := make([]v1.Hash, 0, len(blobs))
 	for h, size := range blobs {
@@ -61,7 +68,11 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 		return err
 	}
 	for _, h := range hashes {
-		if err := s.exportBlob(ctx, t, h, blobs[h], count); err != nil {
+		from := s
+		if _, has := ofBundles[h]; !has {
+			from = s.Collected()
+		}
+		if err := from.exportBlob(ctx, t, h, blobs[h], count); err != nil {
 			return err
 		}
 	}

@@ -26,6 +26,16 @@ func (b *Bundle) Image(short string) (Part, bool) {
 	return Part{}, false
 }
 
+// ImageNamed returns the image with the given full name. It ignores test-only images.
+func (b *Bundle) ImageNamed(name string) (Part, bool) {
+	for _, p := range b.Parts {
+		if p.Kind == Image && !p.Test && p.Name == name {
+			return p, true
+		}
+	}
+	return Part{}, false
+}
+
 // Program returns the host binary with the given name.
 func (b *Bundle) Program(name string) (Blob, bool) {
 	for _, p := range b.Parts {

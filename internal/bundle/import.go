@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/docker/go-units"
@@ -36,14 +37,20 @@ func (s *Store) staging() *Store { return &Store{dir: filepath.Join(s.unfinished
 // importedBlob is a blob from the imported file whose digest has been verified.
 type importedBlob struct {
 	size int64
-	// staged is false if the store already has the blob.
-	staged bool
+	// holder is the image layout that has the blob: the staging area, unless the store already had it.
+	holder *Store
 }
 
-// Import reads an archive written by Export and adds either all of its bundles to the store or none. Every blob is
-// verified, and blobs that no bundle references are dropped. Blobs that an interrupted import has already written are
-// not written again. If progress is not nil, it is called with the number of blob bytes read so far.
-func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int64)) ([]*Bundle, error) {
+// Imported lists what an import added to the store.
+type Imported struct {
+	Bundles     []*Bundle
+	Collections []*Collection
+}
+
+// Import reads an archive written by Export and adds its bundles and collections to the store, or nothing if the
+// archive is incomplete. Every blob is verified, and unreferenced blobs are dropped. Blobs that an interrupted import
+// has already written are not written again. If progress is not nil, it is called with the blob bytes read so far.
+func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int64)) (*Imported, error) {
 	release, err := s.Add(ctx)
 	if err != nil {
 		return nil, err
@@ -67,10 +74,17 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 	if err := s.adoptBlobs(ctx, index, blobs); err != nil {
 		return nil, err
 	}
+	if err := s.adoptCollected(ctx, index, blobs); err != nil {
+		return nil, err
+	}
 	if err := os.RemoveAll(staging.dir); err != nil {
 		return nil, fmt.Errorf("removing temporary import files: %w", err)
 	}
-	return s.Publish(ctx, bundlesOf(index)...)
+	added := &Imported{}
+	if added.Bundles, err = s.Publish(ctx, bundlesOf(index)...); err == nil && len(collectionsOf(index)) > 0 {
+		added.Collections, err = s.publishCollections(ctx, collectionsOf(index))
+	}
+	return added, err
 }
 
 // readExport reads an exported file to its end, stages the blobs that the store lacks, and returns the file's index.
@@ -114,11 +128,11 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 			if index == nil {
 				return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", h.Name, indexFile))
 			}
-			digest, staged, err := s.importBlob(ctx, h, t, count)
+			digest, holder, err := s.importBlob(ctx, h, t, count)
 			if err != nil {
 				return nil, nil, err
 			}
-			blobs[digest] = importedBlob{size: h.Size, staged: staged}
+			blobs[digest] = importedBlob{size: h.Size, holder: holder}
 		}
 	}
 	if index == nil || len(bundlesOf(index)) == 0 {
@@ -130,27 +144,69 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 // adoptBlobs moves the staged blobs that the bundles in index reference into the store. It fails if a referenced blob
 // is missing.
 func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
-	err := s.walk(index, func(d v1.Descriptor, what string) (bool, error) {
+	if err := s.walk(index, s.adopter(ctx, s, blobs)); err != nil {
+		return err
+	}
+	return syncDir(filepath.Join(s.dir, "blobs", "sha256"))
+}
+
+// adoptCollected is like adoptBlobs, for the collections in index.
+func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
+	collections, to := collectionsOf(index), s.Collected()
+	if len(collections) == 0 {
+		return nil
+	}
+	for _, d := range collections {
+		if err := checkPrintable(d.Annotations[TitleAnnotation]); err != nil {
+			return notAnExportError(err)
+		}
+	}
+	release, err := to.Add(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := to.walkCollections(collections, s.adopter(ctx, to, blobs)); err != nil {
+		return err
+	}
+	return syncDir(filepath.Join(to.dir, "blobs", "sha256"))
+}
+
+// adopter returns a visitor that puts each imported blob into an image layout of the store. This also repairs damaged
+// blobs.
+func (s *Store) adopter(ctx context.Context, to *Store,
+	blobs map[v1.Hash]importedBlob) func(v1.Descriptor, string) (bool, error) {
+	return func(d v1.Descriptor, what string) (bool, error) {
 		blob, inFile := blobs[d.Digest]
-		if blob.staged {
-			// This also repairs a damaged blob in the store.
-			if err := os.Rename(s.staging().BlobPath(d.Digest), s.BlobPath(d.Digest)); err != nil {
+		if inFile && blob.holder.dir != to.dir {
+			var err error
+			if blob.holder.dir == s.staging().dir {
+				err = os.Rename(blob.holder.BlobPath(d.Digest), to.BlobPath(d.Digest))
+			} else { // a bundle and a collection share the blob
+				err = to.copyBlob(blob.holder, v1.Descriptor{Digest: d.Digest, Size: blob.size})
+			}
+			if err != nil {
 				return false, fmt.Errorf("storing blob %s: %w", d.Digest, err)
 			}
-			blobs[d.Digest] = importedBlob{size: blob.size}
+			blobs[d.Digest] = importedBlob{size: blob.size, holder: to}
 		}
 		if inFile && blob.size == d.Size {
 			return true, nil
 		}
-		if err := s.Check(d.Digest, d.Size); err != nil {
+		if err := to.Check(d.Digest, d.Size); err != nil {
 			return false, fmt.Errorf("the file is incomplete: blob %s is %w; it is needed for %s", d.Digest, err, what)
 		}
 		return true, ctx.Err()
-	})
+	}
+}
+
+func (s *Store) copyBlob(from *Store, d v1.Descriptor) error {
+	blob, err := from.Blob(d.Digest)
 	if err != nil {
 		return err
 	}
-	return syncDir(filepath.Join(s.dir, "blobs", "sha256"))
+	defer func() { _ = blob.Close() }()
+	return s.PutVerified(blob, d)
 }
 
 func notAnExportError(err error) error {
@@ -174,19 +230,21 @@ func readIndex(r io.Reader) (*v1.IndexManifest, error) {
 	return &index, nil
 }
 
-// importBlob verifies a blob against the digest in its file name and returns the digest. It stages the blob unless the
-// store already has it.
+// importBlob verifies a blob against the digest in its file name and returns the digest, and the image layout that
+// has the blob. It stages the blob unless the store already has it.
 func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
-	staged bool, err error) {
+	holder *Store, err error) {
 	dir, name := path.Split(path.Clean(h.Name))
 	want, err := v1.NewHash("sha256:" + name)
 	if dir != "blobs/sha256/" || err != nil {
-		return want, false, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", h.Name))
+		return want, nil, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", h.Name))
 	}
 	r = countingReader{ctx, r, count}
 	var got v1.Hash
-	staged = s.Check(want, h.Size) != nil
-	if !staged || s.staging().Check(want, h.Size) == nil {
+	holder = s.staging()
+	layouts := []*Store{s, s.Collected(), holder}
+	if i := slices.IndexFunc(layouts, func(l *Store) bool { return l.Check(want, h.Size) == nil }); i >= 0 {
+		holder = layouts[i]
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
 		got = v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
@@ -195,17 +253,17 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 	}
 	switch {
 	case ctx.Err() != nil:
-		return want, false, ctx.Err()
+		return want, nil, ctx.Err()
 	case errors.As(err, &readError{}):
-		return want, false, truncatedError(err)
+		return want, nil, truncatedError(err)
 	case err != nil:
-		return want, false, fmt.Errorf("importing blob %s: %w", want, err)
+		return want, nil, fmt.Errorf("importing blob %s: %w", want, err)
 	case got != want:
-		return want, false,
+		return want, nil,
 			fmt.Errorf(
 				"the file is corrupt: blob %s has digest %s; copy it again and rerun the import, which resumes where it stopped", want, got)
 	}
-	return want, staged, nil
+	return want, holder, nil
 }
 
 // checkDiskSpace returns ENOSPC if a blob of the given size does not fit. Checking in advance avoids filling the disk.

@@ -23,16 +23,19 @@ type Unneeded struct {
 	Notes   []string `json:"notes"`   // build records of components that are in no bundle
 	Left    int      `json:"left"`    // number of leftovers from interrupted commands
 	Bytes   int64    `json:"bytes"`   // total size
+	// Collections lists the collections selected for removal, and all cached charts.
+	Collections []string `json:"collections,omitempty"`
 
-	drop  []v1.Descriptor
-	files []string // paths, in removal order
+	dropCollected []v1.Descriptor
+	drop          []v1.Descriptor
+	files         []string // paths, in removal order
 }
 
 // Empty reports whether there is nothing to remove.
-func (u *Unneeded) Empty() bool { return len(u.drop) == 0 && len(u.files) == 0 }
+func (u *Unneeded) Empty() bool { return len(u.drop)+len(u.dropCollected) == 0 && len(u.files) == 0 }
 
-// Unneeded computes what Prune would remove: the bundles in drop, if any, and everything that the remaining bundles do
-// not reference. It fails if a remaining bundle is too damaged to determine its references.
+// Unneeded computes what Prune would remove: the bundles and collections in drop, if any, cached charts, and everything
+// that the rest does not reference. It fails if a remaining one is too damaged to determine its references.
 func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	index, err := s.index()
 	if err != nil {
@@ -47,6 +50,9 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	}
 	u := &Unneeded{Bundles: []string{}, Notes: []string{}}
 	for _, id := range drop {
+		if id.Collection != "" {
+			continue
+		}
 		d, err := s.find(index, id.Kubernetes, id.Platform)
 		if err != nil {
 			return nil, err
@@ -65,9 +71,51 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	if err := s.unneededNotes(u, needed); err != nil {
 		return nil, err
 	}
+	if err := s.unneededFiles(u, needed); err != nil {
+		return nil, err
+	}
+	if err := s.unneededCollected(u, drop); err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+// unneededCollected adds to u the collections in drop, the cached charts, and the files that only these need.
+func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
+	index, err := s.Collected().index()
+	if err != nil {
+		return err
+	}
+	var keep []v1.Descriptor
+	for _, d := range collectionsOf(index) {
+		name, isCollection := strings.CutPrefix(partName(d), collectionPrefix)
+		if isCollection && !slices.Contains(drop, BundleID{Collection: name}) {
+			keep = append(keep, d)
+		} else {
+			u.dropCollected, u.Collections = append(u.dropCollected, d), append(u.Collections, partName(d))
+		}
+	}
+	for _, id := range drop {
+		if id.Collection != "" && !slices.Contains(u.Collections, collectionPrefix+id.Collection) {
+			return fmt.Errorf("the store %s has no collection %s; see \"kubewright bundle list\"", s.dir, id.Collection)
+		}
+	}
+	if len(collectionsOf(index)) != len(index.Manifests) {
+		return nil // the blobs that a later release's entries need are unknown
+	}
+	needed, err := s.reachableCollected(keep)
+	if err != nil {
+		return fmt.Errorf("%w; nothing was removed, because the blobs that this collection needs are unknown: "+
+			"collect or import it again, or remove it with --collection", err)
+	}
+	return s.Collected().unneededFiles(u, needed)
+}
+
+// unneededFiles adds to u the blobs that are not needed, and the leftovers of interrupted commands.
+func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
 	have, err := s.stored()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for h, size := range have {
 		if _, ok := needed[h]; !ok {
@@ -78,7 +126,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	}
 	left, err := os.ReadDir(s.unfinished())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return err
 	}
 	for _, f := range left {
 		u.Left++
@@ -86,11 +134,15 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 		u.Bytes += sizeOf(path)
 		u.files = append(u.files, path)
 	}
-	return u, nil
+	return nil
 }
 
 // BundleID identifies a bundle to remove. Platform may be empty only if the store has one bundle for the version.
-type BundleID struct{ Kubernetes, Platform string }
+type BundleID struct {
+	Kubernetes, Platform string
+	// Collection names the cluster whose collection is removed instead of a bundle.
+	Collection string
+}
 
 func (u *Unneeded) drops(d v1.Descriptor) bool {
 	return slices.ContainsFunc(u.drop, func(o v1.Descriptor) bool {
@@ -155,7 +207,13 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	}
 	var drop []BundleID
 	for _, d := range found.drop {
-		drop = append(drop, BundleID{d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]})
+		drop = append(drop, BundleID{Kubernetes: d.Annotations[VersionAnnotation],
+			Platform: d.Annotations[PlatformAnnotation]})
+	}
+	for _, title := range found.Collections {
+		if name, is := strings.CutPrefix(title, collectionPrefix); is {
+			drop = append(drop, BundleID{Collection: name})
+		}
 	}
 	release, err := s.lock(ctx, lockFile, false, "another command is using")
 	if err != nil {
@@ -172,8 +230,23 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 				u.Bundles[i])
 		}
 	}
+	for _, d := range found.dropCollected {
+		replaced := func(now v1.Descriptor) bool { return partName(now) == partName(d) && now.Digest != d.Digest }
+		if slices.ContainsFunc(u.dropCollected, replaced) {
+			return nil, fmt.Errorf("nothing was removed: %s has been replaced in the meantime", partName(d))
+		}
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
+	}
+	if len(u.dropCollected) > 0 {
+		err := s.replaceCollections(ctx, func(list []v1.Descriptor) []v1.Descriptor {
+			return slices.DeleteFunc(list,
+				func(d v1.Descriptor) bool { return slices.Contains(u.Collections, partName(d)) })
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	if len(u.drop) > 0 {
 		err := s.replaceIndex(ctx, func(bundles []v1.Descriptor) []v1.Descriptor {

@@ -70,6 +70,15 @@ func (r Request) String() string {
 	return `"` + r.Command() + `"`
 }
 
+// CollectCommand returns the command line that collects the charts and images of a cluster file into this store.
+func (s *Store) CollectCommand(file string) string {
+	command := "kubewright bundle collect --file " + shellWord(file)
+	if dir := s.Request().Store; dir != "" {
+		command += " --store " + shellWord(dir)
+	}
+	return command
+}
+
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // shellWord quotes s if a shell would split or expand it.

@@ -72,7 +72,7 @@ func Open(dir string) (*Store, error) {
 func onlyStoreFiles(entries []os.DirEntry) bool {
 	for _, e := range entries {
 		switch e.Name() {
-		case "blobs", "unfinished", "builds", layoutFile, indexFile, lockFile, indexLockFile:
+		case "blobs", "unfinished", "builds", collectedDir, layoutFile, indexFile, lockFile, indexLockFile:
 		case "lost+found": // the store is the root of a file system
 		case ".DS_Store": // macOS's Finder writes this file into directories that it shows
 		default:

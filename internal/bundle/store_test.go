@@ -224,10 +224,10 @@ func TestPruneDoesNotGuessThePlatform(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/arm64")
-	if u, err := s.Unneeded(BundleID{"v1.37.1", ""}); err == nil || !strings.Contains(err.Error(), "--platform") {
+	if u, err := s.Unneeded(BundleID{Kubernetes: "v1.37.1"}); err == nil || !strings.Contains(err.Error(), "--platform") {
 		t.Errorf("without a platform: %+v, %v", u, err)
 	}
-	u, err := s.Unneeded(BundleID{"v1.37.1", "linux/arm64"})
+	u, err := s.Unneeded(BundleID{Kubernetes: "v1.37.1", Platform: "linux/arm64"})
 	if err != nil || !slices.Equal(u.Bundles, []string{"v1.37.1 for linux/arm64"}) {
 		t.Errorf("with a platform: %+v, %v", u, err)
 	}
@@ -304,7 +304,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 	if _, err := s.Unneeded(); err == nil {
 		t.Error("Unneeded succeeded although the blobs of a bundle are unknown")
 	}
-	if _, err := prune(t, s, BundleID{"v1.36.0", ""}); err != nil {
+	if _, err := prune(t, s, BundleID{Kubernetes: "v1.36.0"}); err != nil {
 		t.Errorf("pruning the damaged bundle itself: %v", err)
 	}
 	checkStore(t, s, "v1.37.1 for linux/amd64")
@@ -337,8 +337,8 @@ func TestExportAndImport(t *testing.T) {
 	}
 	to := newStore(t)
 	added, err := to.Import(t.Context(), bytes.NewReader(file), nil)
-	if err != nil || !slices.Equal(names(added), []string{"v1.37.1 for linux/amd64"}) {
-		t.Fatalf("importing: %q, %v", names(added), err)
+	if err != nil || !slices.Equal(names(added.Bundles), []string{"v1.37.1 for linux/amd64"}) {
+		t.Fatalf("importing: %v, %v", added, err)
 	}
 	checkStore(t, to, "v1.37.1 for linux/amd64")
 	if _, err := to.Import(t.Context(), bytes.NewReader(export(t, from, "v1.36.0", "v1.37.1")), nil); err != nil {
@@ -557,7 +557,7 @@ func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	}
 
 	of36, _ := put(t, s, "of v1.36.0")
-	if _, err := prune(t, s, BundleID{"v1.36.0", ""}); err != nil {
+	if _, err := prune(t, s, BundleID{Kubernetes: "v1.36.0"}); err != nil {
 		t.Fatal(err)
 	}
 	checkStore(t, s, "v1.37.1 for linux/amd64")
@@ -758,7 +758,7 @@ func TestHostileBundles(t *testing.T) {
 func TestPruneMindsWhatChanged(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.36.0", "linux/amd64")
-	found, err := s.Unneeded(BundleID{"v1.36.0", ""})
+	found, err := s.Unneeded(BundleID{Kubernetes: "v1.36.0"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -68,6 +68,21 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 	return ctx.Err()
 }
 
+// UnpackProgram verifies and extracts one binary of a bundle below root, and returns its path. The caller must hold the
+// lock from Add.
+func (s *Store) UnpackProgram(ctx context.Context, program Blob, root string) (string, error) {
+	if err := s.Check(program.Digest, program.Size); err != nil {
+		return "", fmt.Errorf("the bundle's %s is %w; run \"kubewright bundle verify\" for details", program.Title, err)
+	}
+	dir, err := os.OpenRoot(root)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = dir.Close() }()
+	_, err = s.unpackLayer(ctx, dir, program)
+	return path.Join(root, ProgramPath(program.Title)), err
+}
+
 func (s *Store) unpackFile(dir *os.Root, name string, blob Blob) error {
 	f, err := s.Blob(blob.Digest)
 	if err != nil {

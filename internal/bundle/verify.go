@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -27,13 +28,15 @@ func (f Fault) String() string {
 // Verification is the result of verifying a store.
 type Verification struct {
 	Bundles []string `json:"bundles"`
-	Blobs   int      `json:"blobs"`
-	Bytes   int64    `json:"bytes"`
-	Faults  []Fault  `json:"faults"`
+	// Collections lists the collections and cached charts.
+	Collections []string `json:"collections,omitempty"`
+	Blobs       int      `json:"blobs"`
+	Bytes       int64    `json:"bytes"`
+	Faults      []Fault  `json:"faults"`
 }
 
-// Verify checks every blob of every bundle against its digest. If progress is not nil, it is called with the bytes read
-// so far.
+// Verify checks every blob of every bundle and collection against its digest. If progress is not nil, it is called with
+// the bytes read so far.
 func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verification, error) {
 	if progress == nil {
 		progress = func(int64) {}
@@ -50,16 +53,18 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	for _, d := range bundlesOf(index) {
 		v.Bundles = append(v.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
-	seen := map[v1.Hash]error{}
-	faults := map[v1.Hash]*Fault{}
-	err = s.walk(index, func(d v1.Descriptor, what string) (bool, error) {
+	seen := map[string]error{}    // by path
+	faults := map[string]*Fault{} // by path
+	in := s                       // the image layout that is being walked
+	check := func(d v1.Descriptor, what string) (bool, error) {
+		path := in.BlobPath(d.Digest)
 		if err := ctx.Err(); err != nil {
 			return false, err
 		}
-		wrong, known := seen[d.Digest]
+		wrong, known := seen[path]
 		if !known {
-			wrong = s.Check(d.Digest, d.Size)
-			seen[d.Digest] = wrong
+			wrong = in.Check(d.Digest, d.Size)
+			seen[path] = wrong
 			v.Blobs++
 			v.Bytes += d.Size
 			progress(v.Bytes)
@@ -67,22 +72,32 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		if wrong == nil {
 			return true, nil
 		}
-		f := faults[d.Digest]
+		f := faults[path]
 		if f == nil {
-			f = &Fault{Digest: d.Digest.String(), Wrong: wrong.Error(), Path: s.BlobPath(d.Digest)}
-			faults[d.Digest] = f
+			f = &Fault{Digest: d.Digest.String(), Wrong: wrong.Error(), Path: path}
+			faults[path] = f
 		}
 		if !slices.Contains(f.Breaks, what) {
 			f.Breaks = append(f.Breaks, what)
 		}
 		return false, nil
-	})
+	}
+	err = s.walk(index, check)
+	in = s.Collected()
+	if collected, indexErr := in.index(); indexErr != nil {
+		err = errors.Join(err, indexErr)
+	} else if err == nil {
+		for _, d := range collectionsOf(collected) {
+			v.Collections = append(v.Collections, partName(d))
+		}
+		err = in.walkCollections(collectionsOf(collected), check)
+	}
 	for _, d := range s.foreign(index) {
-		f := faults[d.Digest]
+		f := faults[s.BlobPath(d.Digest)]
 		if f == nil {
 			f = &Fault{Digest: d.Digest.String(), Wrong: "listed in " + indexFile + ", but not part of any bundle",
 				Path: s.BlobPath(d.Digest)}
-			faults[d.Digest] = f
+			faults[f.Path] = f
 		}
 		f.Breaks = append(f.Breaks, "image "+partName(d))
 	}
@@ -134,11 +149,19 @@ func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descript
 		return err
 	}
 	for _, l := range m.Layers {
-		if _, err := visit(l, what+", "+l.Annotations[TitleAnnotation]); err != nil {
+		if _, err := visit(l, what+", "+layerName(l)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// layerName returns the title of a layer, or "a layer" if it has none that is safe to print.
+func layerName(l v1.Descriptor) string {
+	if title := l.Annotations[TitleAnnotation]; title != "" && checkPrintable(title) == nil {
+		return title
+	}
+	return "a layer"
 }
 
 // Reuse verifies all blobs of a part and returns a descriptor with which another bundle can reference the part.

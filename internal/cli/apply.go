@@ -86,6 +86,7 @@ resume.`,
 // apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
 func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation, full bool) error {
 	start := time.Now()
+	f.fetchCharts = true
 	w, err := f.open(c, in, "apply")
 	if err != nil {
 		return err

@@ -32,6 +32,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
   kubewright bundle list
   kubewright bundle show v1.37.3
   kubewright bundle verify
+  kubewright bundle collect                  # charts and images of cluster.yaml
   kubewright bundle export v1.37.3 --file v1.37.3.tar.zst
   kubewright bundle import v1.37.3.tar.zst   # at an air-gapped site
   cd ~/.local/share/kubewright &&
@@ -45,7 +46,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 	p := c.PersistentFlags()
 	p.StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
-	c.AddCommand(newBundlePush(deps, f))
+	c.AddCommand(newBundlePush(deps, f), newBundleCollect(f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
 		newBundlePull(deps, f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c

@@ -20,12 +20,15 @@ import (
 
 func newBundleExport(f *bundleFlags) *cobra.Command {
 	var platform, file string
+	var selected collectionsFlag
 	c := &cobra.Command{
 		Use:   "export [VERSION…]",
 		Short: "Write bundles to a file, for an air-gapped site",
 		Long: `Writes bundles to one file, a zstd-compressed tar archive in OCI image layout. "kubewright bundle
 import" reads it, as do tools such as "ctr image import". Without VERSION, it exports the newest version in the
 store. It exports every platform that the store has for a version, unless you pass --platform.
+
+The file also holds the charts and images from "kubewright bundle collect", unless you limit --collections.
 
 Content shared by several bundles is written once. The file appears only when it is complete.`,
 		Example: `  kubewright bundle export v1.37.3
@@ -47,6 +50,10 @@ Content shared by several bundles is written once. The file appears only when it
 				}
 				bundles = append(bundles, found...)
 			}
+			collections, err := selected.find(c.Context(), store)
+			if err != nil {
+				return err
+			}
 			file = cmp.Or(file, exportFileName(bundles))
 			line := report.NewStatusLine(c.ErrOrStderr())
 			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
@@ -54,7 +61,7 @@ Content shared by several bundles is written once. The file appears only when it
 					line.Set(func() string {
 						return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes), ui.Bytes(total))
 					})
-				})
+				}, collections...)
 			})
 			line.End()
 			if err != nil {
@@ -65,11 +72,13 @@ Content shared by several bundles is written once. The file appears only when it
 				return nil
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles})
+				return report.JSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles,
+					"collections": collections})
 			}
 			for _, b := range bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %s\n", b.Name(), b.Digest)
 			}
+			report.CollectionDigests(c.OutOrStdout(), collections)
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", file, ui.Bytes(written))
 			return err
 		},
@@ -77,6 +86,7 @@ Content shared by several bundles is written once. The file appears only when it
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "file", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
+	selected.add(c, "all")
 	return c
 }
 

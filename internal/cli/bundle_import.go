@@ -16,8 +16,8 @@ func newBundleImport(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import bundles from a file into the store",
-		Long: `Imports the bundles from a file written by "kubewright bundle export". All content is verified
-against its digest before it is stored, and a bundle appears only when it is complete. After an interruption, run
+		Long: `Imports the bundles and collections from a file written by "kubewright bundle export". All content is
+verified against its digest before it is stored, and appears only when it is complete. After an interruption, run
 the command again: content that is already stored is skipped.
 
 It prints the digest of each bundle. To detect tampering, compare it with the digest that "kubewright bundle export"
@@ -53,9 +53,9 @@ printed.`,
 					Elsewhere: "--store"})
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), added)
+				return report.JSON(c.OutOrStdout(), added.Bundles)
 			}
-			for _, b := range added {
+			for _, b := range added.Bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts),
 					ui.Bytes(b.Size), b.Digest)
 				for _, old := range before {
@@ -64,6 +64,7 @@ printed.`,
 					}
 				}
 			}
+			report.CollectionDigests(c.OutOrStdout(), added.Collections)
 			return nil
 		},
 	}

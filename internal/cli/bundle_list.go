@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -10,16 +11,23 @@ import (
 )
 
 func newBundleList(f *bundleFlags) *cobra.Command {
-	return &cobra.Command{
+	var collected bool
+	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the bundles in the store",
+		Short:   "List the bundles and collections in the store",
 		Example: "  kubewright bundle list\n  kubewright bundle list --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			store, err := f.open(c)
 			if err != nil {
 				return err
+			}
+			collections, unreadable := store.Collections(c.Context())
+			if collected && f.output == "json" {
+				return errors.Join(report.JSON(c.OutOrStdout(), collections), unreadable)
+			} else if collected {
+				return errors.Join(report.Collections(c.OutOrStdout(), collections), unreadable)
 			}
 			list, damaged := store.List(c.Context())
 			if f.output == "json" {
@@ -34,12 +42,16 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 			if len(list) == 0 && damaged == nil {
 				fmt.Fprintf(c.ErrOrStderr(), "No bundles in %s. Get one with %s, or build or import one.\n",
 					store.Dir(), store.Request())
-				return nil
-			}
-			if err := report.Bundles(c.OutOrStdout(), list); err != nil {
+			} else if err := report.Bundles(c.OutOrStdout(), list); err != nil {
 				return err
 			}
-			return damaged
+			if len(collections) > 0 {
+				fmt.Fprintln(c.OutOrStdout())
+				err = report.Collections(c.OutOrStdout(), collections)
+			}
+			return errors.Join(err, damaged, unreadable)
 		},
 	}
+	c.Flags().BoolVar(&collected, "collected", false, "list only collections; with --output json, also their contents")
+	return c
 }

@@ -14,12 +14,16 @@ import (
 
 func newBundlePrune(f *bundleFlags) *cobra.Command {
 	var platform string
+	var collections []string
 	var yes, dryRun bool
 	c := &cobra.Command{
 		Use:   "prune [VERSION…]",
 		Short: "Remove unused data, and optionally bundles, from the store",
 		Long: `Removes data that no bundle uses: parts of replaced bundles, parts of unfinished builds, and files
 left by interrupted commands. With VERSION, it also removes that bundle and any data that only that bundle uses.
+
+It keeps collections unless --collection names them. It removes charts that plan and apply have cached and that no
+collection has; they are fetched again when needed.
 
 It shows what it will remove and asks for confirmation. If another command is writing to the store, it waits for
 that command to finish.`,
@@ -32,6 +36,9 @@ that command to finish.`,
 			var drop []bundle.BundleID
 			for _, v := range versions {
 				drop = append(drop, bundle.BundleID{Kubernetes: withVersionPrefix(v), Platform: platform})
+			}
+			for _, name := range collections {
+				drop = append(drop, bundle.BundleID{Collection: name})
 			}
 			found, err := store.Unneeded(drop...)
 			if err != nil {
@@ -60,6 +67,7 @@ that command to finish.`,
 		},
 	}
 	platformFlag(c, &platform)
+	c.Flags().StringSliceVar(&collections, "collection", nil, "also remove the collection of this `cluster`")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
 	return c

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/ui/report"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // pushFlags holds the flags of "bundle push".
@@ -27,6 +28,11 @@ type pushFlags struct {
 	file, kubernetes, platform string
 	username, ca, saveCA       string
 	passwordStdin              bool
+	collections                collectionsFlag
+	// spec is the cluster file, if the target is the cluster's own registry.
+	spec *v1alpha1.Cluster
+	// collected is the number of collected images that were pushed.
+	collected int
 }
 
 func newBundlePush(deps dependencies, common *bundleFlags) *cobra.Command {
@@ -43,6 +49,8 @@ cluster file. It reads the registry's CA from a control plane node over SSH.
 With HOST/PROJECT, it pushes to another registry, such as Harbor, using the credentials saved by "docker login". The
 project must already exist. It then prints the cluster file settings that make this registry a mirror. For a
 registry without TLS, use http://HOST/PROJECT.
+
+It also pushes the images from "kubewright bundle collect", under their original names. Charts stay in the store.
 
 If the store has the version for several platforms, each tag becomes a multi-platform index. Platforms that a tag
 already has in the registry are kept, unless they are pushed again.`,
@@ -61,6 +69,7 @@ already has in the registry are kept, unless they are pushed again.`,
 	p.StringVar(&f.ca, "ca", "", "`file` with the CA certificate of HOST")
 	p.StringVar(&f.username, "username", "", "user name for HOST")
 	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read the password for --username from standard input")
+	f.collections.add(c, "the cluster's own, or all with HOST/PROJECT")
 	f.hosts.addHosts(c)
 	return c
 }
@@ -82,11 +91,27 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	var own []string
+	if f.spec != nil {
+		own = []string{f.spec.Name}
+	}
+	collections, err := f.collections.find(c.Context(), store, own...)
+	if err != nil {
+		return err
+	}
 	var images []push.Image
-	err = push.Bundles(c.Context(), store, bundles, to, func(i push.Image) {
+	done := func(i push.Image) {
 		images = append(images, i)
 		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target, "for", strings.Join(i.Platforms, ", "))
-	})
+	}
+	err = push.Bundles(c.Context(), store, bundles, to, done)
+	if ofBundles := len(images); err == nil {
+		err = push.Collections(c.Context(), store, collections, f.platform, to, images, done,
+			func(message string) { fmt.Fprintln(c.ErrOrStderr(), "Warning:", message) })
+		if f.collected = len(images) - ofBundles; f.spec != nil {
+			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[ofBundles:]))
+		}
+	}
 	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: the tags now have only linux/amd64, because these credentials cannot "+
 			"read them. To keep other platforms, push with permission to pull.")
@@ -131,7 +156,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, err
 	}
 	defer w.Close()
-	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
+	f.spec, f.kubernetes = spec, cmp.Or(f.kubernetes, spec.KubernetesVersion)
 	user := spec.Registry.Users[0].Username
 	to = push.Target{Host: spec.Registry.Host(), Username: user, Password: w.cluster.RegistryPasswords[user]}
 	hosts, _ := w.Facts()
@@ -183,7 +208,11 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 }
 
 func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
-	fmt.Fprintf(w, "%s now has the bundle's %d images. To push your own images:\n\n", to.Host, len(images))
+	has := fmt.Sprintf("the bundle's %d images", len(images)-f.collected)
+	if f.collected > 0 {
+		has += " and " + words.Count(f.collected, "collected image")
+	}
+	fmt.Fprintf(w, "%s now has %s. To push your own images:\n\n", to.Host, has)
 	if f.saveCA == "" {
 		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())

@@ -14,11 +14,11 @@ func newBundleVerify(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
 		Short: "Verify the digests of everything in the store",
-		Long: `Verifies every blob of every bundle against its digest. It lists each missing or damaged blob and the
-parts that need it, and exits with 1 if there are any.
+		Long: `Verifies every blob of every bundle and collection against its digest. It lists each missing or damaged
+blob and the parts that need it, and exits with 1 if there are any.
 
-It changes nothing. To repair the store, run "kubewright bundle build", "kubewright bundle pull" or "kubewright
-bundle import".`,
+It changes nothing. To repair the store, run "kubewright bundle build", "kubewright bundle pull", "kubewright
+bundle collect" or "kubewright bundle import".`,
 		Example: "  kubewright bundle verify",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -43,7 +43,7 @@ bundle import".`,
 			}
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
-					"%s missing or damaged in store %s: to repair it, build or import the bundles again",
+					"%s missing or damaged in store %s: to repair it, build, collect or import the content again",
 					words.Count(len(v.Faults), "blob"), store.Dir())
 			}
 			return nil

@@ -26,6 +26,8 @@ type clusterFlags struct {
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
 	lockFirst      bool
 	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
+	// fetchCharts downloads the remote charts that the store lacks.
+	fetchCharts bool
 	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -169,7 +170,7 @@ func missingBundle(ctx context.Context, store *bundle.Store, c *cluster.Cluster,
 	return explainMissingBundle(err, c)
 }
 
-// storeBlobs opens the blobs of a bundle store by digest.
+// storeBlobs opens the blobs of a store's bundles and collections by digest.
 type storeBlobs struct{ *bundle.Store }
 
 func (s storeBlobs) Open(digest string) (io.ReadCloser, error) {
@@ -177,5 +178,11 @@ func (s storeBlobs) Open(digest string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.Blob(h)
+	blob, err := s.Blob(h)
+	if errors.Is(err, fs.ErrNotExist) {
+		if collected, err := s.Collected().Blob(h); err == nil {
+			return collected, nil
+		}
+	}
+	return blob, err
 }

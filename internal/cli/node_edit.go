@@ -127,7 +127,7 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResu
 // plan computes the plan without taking locks or recording a run.
 func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	f := *e.f
-	f.changes, f.lockFirst = false, false
+	f.changes, f.lockFirst, f.fetchCharts = false, false, true
 	w, err := f.open(c, in, "plan")
 	if err != nil {
 		return nil, failedError{fmt.Errorf("%s was updated, but planning failed: %w", in.name, err)}

@@ -14,7 +14,7 @@ import (
 )
 
 func newPlan(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, fetchCharts: true}
 	var detailed, full bool
 	var out string
 	c := &cobra.Command{

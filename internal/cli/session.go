@@ -98,6 +98,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			return nil, err
 		}
 	}
+	if found != nil {
+		f.prepareApplications(c, w.cluster, found.store, name)
+	}
 	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
 		return nil, err
 	}

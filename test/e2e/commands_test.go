@@ -12,6 +12,7 @@ import (
 func longCommands() map[string]string {
 	return map[string]string{
 		"restore":               "TestBackups",
+		"bundle collect":        "TestDayOne",
 		"etcd recover":          "TestMembersComeAndGo",
 		"node reboot":           "TestReboot",
 		"certificates distrust": "TestRotation",

@@ -39,7 +39,7 @@ var layers = []string{
 	"resource/files",
 	"resource/systemd config/kubeconfig",
 	"resource",
-	"host/backup host/registry",
+	"host/backup host/registry bundle/content",
 	"client/kube client/etcd",
 	"client/ssh client/kube/capacity bundle/pull bundle/push machines",
 	"bundle/build bundle/pull/signature machines/inside",

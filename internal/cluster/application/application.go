@@ -13,6 +13,8 @@ import (
 type Set struct {
 	Manifests []Manifest
 	Charts    []Chart
+	// Collected is nil unless the bundle store has a collection for the cluster.
+	Collected *Collected
 }
 
 // Manifest is an entry of manifests, with its objects.

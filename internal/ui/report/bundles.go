@@ -49,6 +49,9 @@ func Unneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 	for _, b := range u.Bundles {
 		fmt.Fprintf(w, "bundle %s\n", b)
 	}
+	for _, c := range u.Collections {
+		fmt.Fprintln(w, c)
+	}
 	for _, n := range u.Notes {
 		fmt.Fprintf(w, "unused build output: %s\n", n)
 	}
@@ -141,6 +144,9 @@ func table(w io.Writer, header string, rows [][]string) error {
 func Verification(w io.Writer, v *bundle.Verification) {
 	for _, fault := range v.Faults {
 		fmt.Fprintln(w, fault)
+	}
+	for _, c := range v.Collections {
+		fmt.Fprintln(w, "checked", c)
 	}
 	fmt.Fprintf(w, "%s, %d blobs, %s: %d missing or damaged\n",
 		words.Count(len(v.Bundles), "bundle"), v.Blobs, ui.Bytes(v.Bytes), len(v.Faults))

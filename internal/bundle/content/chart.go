@@ -1,0 +1,202 @@
+package content
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// Size limits of downloads.
+const (
+	maxChart           = 16 * limited.MiB
+	maxRepositoryIndex = 64 * limited.MiB
+	maxManifest        = 4 << 20 // registries need not accept more (OCI distribution specification)
+)
+
+// chartSource returns the name under which the store keeps a remote chart.
+func chartSource(c v1alpha1.Chart) string {
+	if c.Repository == "" {
+		return c.Chart
+	}
+	return strings.TrimRight(c.Repository, "/") + "/" + c.Chart
+}
+
+// fetchChart downloads and verifies the archive of a remote chart.
+func (a Access) fetchChart(ctx context.Context, c v1alpha1.Chart) (archive []byte, err error) {
+	if c.Repository == "" {
+		archive, err = a.fromRegistry(ctx, strings.TrimPrefix(c.Chart, "oci://"), c.Version)
+	} else {
+		archive, err = a.fromRepository(ctx, c)
+	}
+	if err == nil && !bytes.HasPrefix(archive, []byte{0x1f, 0x8b}) {
+		err = errors.New("the download is not a gzipped archive")
+	}
+	if err != nil {
+		return nil, remoteError{err}
+	}
+	return archive, nil
+}
+
+func (a Access) fromRegistry(ctx context.Context, address, version string) ([]byte, error) {
+	r, err := a.repository(address)
+	if err != nil {
+		return nil, err
+	}
+	found, err := r.manifest(ctx, strings.ReplaceAll(version, "+", "_")) // as Helm does: tags cannot contain "+"
+	if err != nil {
+		return nil, err
+	}
+	var m v1.Manifest
+	if err := json.Unmarshal(found.Manifest, &m); err != nil {
+		return nil, fmt.Errorf("parsing the manifest: %w", err)
+	}
+	i := slices.IndexFunc(m.Layers, func(l v1.Descriptor) bool {
+		return l.MediaType == bundle.ChartArchive || l.MediaType == "application/tar+gzip" // before Helm 3.7
+	})
+	if i < 0 {
+		return nil, errors.New("the artifact is not a Helm chart")
+	}
+	blob, err := r.blob(ctx, m.Layers[i].Digest)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = blob.Close() }()
+	return limited.ReadAll(blob, maxChart)
+}
+
+func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, error) {
+	base, err := url.Parse(strings.TrimRight(c.Repository, "/") + "/")
+	if err != nil {
+		return nil, errors.New("the repository is not a valid URL")
+	}
+	index, err := a.download(ctx, base.JoinPath("index.yaml"), maxRepositoryIndex)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := findVersion(index, c.Chart, c.Version)
+	if err != nil {
+		return nil, err
+	}
+	address, err := base.Parse(entry.URLs[0])
+	if err != nil {
+		return nil, fmt.Errorf("index.yaml has an invalid URL: %w", err)
+	}
+	want := strings.ToLower(strings.TrimPrefix(entry.Digest, "sha256:"))
+	var archive []byte
+	switch {
+	case address.Scheme == "oci":
+		// The digest in such an entry is that of the manifest in some repositories, and of the archive in others.
+		path, tag, _ := strings.Cut(address.Path, ":")
+		return a.fromRegistry(ctx, address.Host+path, cmp.Or(tag, entry.Version))
+	case want == "" && base.Scheme == "https" && address.Scheme != "https":
+		return nil, errors.New("index.yaml has no digest for the chart, and its URL uses plain HTTP")
+	}
+	if archive, err = a.download(ctx, address, maxChart); err != nil {
+		return nil, err
+	}
+	if sum := sha256.Sum256(archive); want != "" && hex.EncodeToString(sum[:]) != want {
+		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s", sum, want)
+	}
+	return archive, nil
+}
+
+// indexEntry is one version of a chart in a repository's index.yaml.
+type indexEntry struct {
+	Version string   `yaml:"version"`
+	Digest  string   `yaml:"digest"`
+	URLs    []string `yaml:"urls"`
+}
+
+// findVersion returns the entry of a chart version, which has at least one URL. Like Helm, it ignores a leading "v".
+func findVersion(indexYAML []byte, chart, version string) (indexEntry, error) {
+	var index struct {
+		Entries map[string]yaml.Node `yaml:"entries"`
+	}
+	if err := yaml.Unmarshal(indexYAML, &index); err != nil {
+		return indexEntry{}, fmt.Errorf("parsing index.yaml: %w", err)
+	}
+	node, found := index.Entries[chart]
+	if !found {
+		return indexEntry{}, fmt.Errorf("the repository has no chart %s", chart)
+	}
+	var entries []indexEntry
+	if err := node.Decode(&entries); err != nil {
+		return indexEntry{}, fmt.Errorf("parsing index.yaml: %w", err)
+	}
+	var others []string
+	for _, e := range entries {
+		if strings.TrimPrefix(e.Version, "v") != strings.TrimPrefix(version, "v") {
+			others = append(others, e.Version)
+		} else if len(e.URLs) > 0 {
+			return e, nil
+		}
+	}
+	return indexEntry{}, fmt.Errorf("the repository has no archive of version %s; other versions: %s", version,
+		cmp.Or(words.List(others, 5), "none"))
+}
+
+// download reads a file from a Helm repository or its mirror. A login is sent only to its own host, and only over TLS
+// or loopback.
+func (a Access) download(ctx context.Context, address *url.URL, limit limited.Size) ([]byte, error) {
+	origin := address.Host
+	if mirror := a.Mirrors[origin]; mirror != nil {
+		moved := *mirror
+		moved.Path, moved.RawPath, moved.RawQuery = mirror.Path+address.Path, "", address.RawQuery
+		address = &moved
+	}
+	authorize := func(r *http.Request) {
+		r.Header.Del("Authorization")
+		if login := a.login(r.URL.Host); login != nil && (r.URL.Scheme == "https" || isLoopback(r.URL.Host)) {
+			r.SetBasicAuth(login.Username, login.Password)
+		}
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("User-Agent", "kubewright")
+	authorize(request)
+	client := http.Client{Transport: a.transport(origin, address.Scheme == "http"),
+		CheckRedirect: func(r *http.Request, via []*http.Request) error {
+			if len(via) >= 10 {
+				return errors.New("too many redirects")
+			}
+			authorize(r)
+			return nil
+		}}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	switch status := response.StatusCode; status {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return nil, fmt.Errorf("%s: HTTP %d %s (to log in, add credentials for %s under registries)", address.Redacted(),
+			status, http.StatusText(status), address.Host)
+	default:
+		return nil, fmt.Errorf("%s: HTTP %d %s", address.Redacted(), status, http.StatusText(status))
+	}
+	content, err := limited.ReadAll(response.Body, limit)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", address.Redacted(), err)
+	}
+	return content, nil
+}

@@ -1,0 +1,152 @@
+package content
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+)
+
+// FetchTimeout limits how long a plan waits for all charts together, because it delays work on the cluster itself.
+const FetchTimeout = 20 * time.Second
+
+// Preparation describes how to complete a cluster's applications for planning.
+type Preparation struct {
+	Store *bundle.Store
+	// Fetch is the time for downloading charts that the store lacks. If it is zero, their archives stay nil.
+	Fetch time.Duration
+	// Command is the command line that collects the cluster's charts and images.
+	Command string
+	// Warn receives warnings, from one goroutine at a time.
+	Warn func(message string)
+}
+
+// Prepare fills in the archives of a cluster's remote charts, and its collected images. It records failures in the
+// affected entries, so that they never stop work on the cluster itself.
+func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
+	set := &c.Applications
+	if len(set.Manifests)+len(set.Charts) == 0 {
+		return
+	}
+	missing := map[[2]string][]*application.Chart{} // by source and version
+	for i := range set.Charts {
+		if chart := &set.Charts[i]; chart.IsRemote() && chart.Err == nil {
+			key := [2]string{chartSource(chart.Chart), chart.Version}
+			if chart.Archive = p.Store.Chart(ctx, c.Name, key[0], key[1]); chart.Archive == nil {
+				missing[key] = append(missing[key], chart)
+			}
+		}
+	}
+	if p.Fetch > 0 {
+		p.fetchAll(ctx, Access{Registries: c.Registries}, missing)
+	}
+	switch list, err := p.Store.Collections(ctx, c.Name); {
+	case err != nil:
+		set.Collected = &application.Collected{Command: p.Command, Err: err}
+	case len(list) > 0:
+		set.Collected = collected(list[0].Contents, *set)
+		set.Collected.Command = p.Command
+	}
+}
+
+func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2]string][]*application.Chart) {
+	ctx, cancel := context.WithTimeoutCause(ctx, p.Fetch, fmt.Errorf("timed out after %s", p.Fetch))
+	defer cancel()
+	var group sync.WaitGroup
+	var warning sync.Once
+	for key, charts := range missing {
+		group.Go(func() {
+			archive, err := access.fetchInTime(ctx, charts[0].Chart)
+			if err != nil {
+				err = fmt.Errorf("cannot fetch %s %s: %w. If this workstation is offline, run \"%s\" on a connected "+
+					"machine, and bring the result with \"kubewright bundle export\" and \"kubewright bundle import\"",
+					key[0], key[1], err, p.Command)
+			} else if err := p.Store.CacheChart(ctx, key[0], key[1], archive); err != nil {
+				warning.Do(func() { p.Warn("cannot keep charts in the store, so every run fetches them: " + err.Error()) })
+			}
+			for _, chart := range charts {
+				chart.Archive, chart.Err = archive, err
+			}
+		})
+	}
+	group.Wait()
+}
+
+// fetchInTime is like fetchChart, but returns as soon as ctx ends. A Docker credential helper that waits for the user
+// cannot be cancelled.
+func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, error) {
+	type result struct {
+		archive []byte
+		err     error
+	}
+	done := make(chan result, 1)
+	go func() {
+		archive, err := a.fetchChart(ctx, c)
+		done <- result{archive, err}
+	}()
+	select {
+	case r := <-done:
+		return r.archive, r.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// collected returns the images of a collection that the entries of set use. An unreadable entry keeps its images.
+func collected(contents bundle.Contents, set application.Set) *application.Collected {
+	result, current := &application.Collected{}, inputs(set)
+	for _, entry := range slices.Sorted(maps.Keys(current)) {
+		if current[entry] != "" && current[entry] != contents.Inputs[entry] {
+			result.Outdated = append(result.Outdated, entry)
+		}
+	}
+	for _, image := range contents.Images {
+		users := slices.DeleteFunc(slices.Clone(image.Users), func(entry string) bool {
+			_, listed := current[entry]
+			return !listed
+		})
+		if len(users) == 0 {
+			continue
+		}
+		manifests := map[string]string{}
+		for _, m := range image.Manifests {
+			manifests[m.Platform.String()] = m.Digest.String()
+		}
+		result.Images = append(result.Images, application.Image{Name: image.Name, Manifests: manifests, Users: users,
+			ControlPlanes: image.ControlPlanes})
+	}
+	return result
+}
+
+// inputs returns, for each entry, a digest of everything that determines its images. The digest is empty if the entry
+// is unreadable or not fetched.
+func inputs(set application.Set) map[string]string {
+	digests := map[string]string{}
+	add := func(entry string, known bool, values ...any) {
+		digests[entry] = ""
+		if encoded, err := json.Marshal(values); known && err == nil {
+			digests[entry] = fmt.Sprintf("sha256:%x", sha256.Sum256(encoded))
+		}
+	}
+	for _, m := range set.Manifests {
+		var uses []string
+		for _, use := range manifestUses(m) {
+			uses = append(uses, fmt.Sprint(use.Image, " ", use.ControlPlanes))
+		}
+		slices.Sort(uses)
+		add(m.Name, m.Err == nil, slices.Compact(uses))
+	}
+	for _, c := range set.Charts {
+		add(c.Name, c.Err == nil && c.Archive != nil, sha256.Sum256(c.Archive), string(c.MergedValues), c.Images)
+	}
+	return digests
+}

@@ -1,0 +1,134 @@
+package content
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/limited"
+)
+
+// Limits for rendering one chart.
+const (
+	renderTimeout = 2 * time.Minute
+	maxRendered   = 64 * limited.MiB
+)
+
+// findHelm returns the path of a helm that runs on this workstation. It prefers that of a bundle, which it extracts
+// below dir.
+func findHelm(ctx context.Context, store *bundle.Store, bundles []*bundle.Bundle, dir string) (string, error) {
+	platform := runtime.GOOS + "/" + runtime.GOARCH
+	for _, b := range bundles {
+		if program, found := b.Program("helm"); found && b.Platform == platform {
+			return store.UnpackProgram(ctx, program, dir)
+		}
+	}
+	if path, err := exec.LookPath("helm"); err == nil {
+		return path, nil
+	}
+	advice := "install Helm on this workstation"
+	for _, b := range bundles {
+		if b.Platform == platform {
+			advice += fmt.Sprintf(", or add it to the bundle with %s", b.Request("helm"))
+		}
+	}
+	return "", fmt.Errorf("cannot render the charts to find their images, because helm is neither on PATH nor in a "+
+		"bundle for %s: %s", platform, advice)
+}
+
+// renderer runs "helm template", which contacts no cluster.
+type renderer struct {
+	helm       string
+	dir        string // for temporary files
+	kubernetes string // empty for Helm's default
+}
+
+// uses returns the images of a chart, including those of its hooks but not of its tests.
+func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, error) {
+	ctx, cancel := context.WithTimeout(ctx, renderTimeout)
+	defer cancel()
+	archive := filepath.Join(r.dir, "chart.tgz")
+	if err := os.WriteFile(archive, c.Archive, 0o600); err != nil {
+		return nil, err
+	}
+	args := []string{"template", c.Name, archive, "--namespace", cmp.Or(c.Namespace, "default"), "--skip-tests",
+		"--values", "-"}
+	if r.kubernetes != "" {
+		args = append(args, "--kube-version", r.kubernetes)
+	}
+	// Hooks and jobs often differ between an installation and an upgrade.
+	uses := listedUses(c.Images)
+	for _, upgrade := range []bool{false, true} {
+		rendered, err := r.run(ctx, append(slices.Clip(args), fmt.Sprint("--is-upgrade=", upgrade)), c.MergedValues)
+		if err != nil && upgrade && ctx.Err() == nil {
+			break // some charts refuse an upgrade unless they can look up their passwords in the cluster
+		}
+		if err != nil {
+			return nil, err
+		}
+		found, err := renderedUses(rendered)
+		if err != nil {
+			return nil, remoteError{fmt.Errorf("parsing the output of helm template: %w", err)}
+		}
+		uses = append(uses, found...)
+	}
+	return uses, nil
+}
+
+// run passes the values on standard input, because they may hold secrets. It hides the user's Helm and Kubernetes
+// settings, which must not affect the result.
+func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, r.helm, args...)
+	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+r.dir, "HELM_CONFIG_HOME="+r.dir, "HELM_DATA_HOME="+r.dir,
+		"HELM_DEBUG=false", "KUBECONFIG="+filepath.Join(r.dir, "no-kubeconfig"))
+	stdout, stderr := &boundedBuffer{limit: maxRendered}, &boundedBuffer{limit: limited.MiB}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(values), stdout, stderr, time.Second
+	err := cmd.Run()
+	switch {
+	case stdout.full:
+		return nil, fmt.Errorf("the output of helm template is %w", limited.TooLargeError{Limit: maxRendered})
+	case err != nil:
+		return nil, remoteError{fmt.Errorf("helm template failed (%w): %s", cmp.Or(ctx.Err(), err), stderr.content)}
+	}
+	return stdout.content, nil
+}
+
+func renderedUses(rendered []byte) (uses []imageUse, err error) {
+	decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(rendered))
+	for {
+		var object any
+		if err := decoder.Decode(&object); errors.Is(err, io.EOF) {
+			return uses, nil
+		} else if err != nil {
+			return nil, err
+		}
+		uses = append(uses, findUses(object)...)
+	}
+}
+
+// boundedBuffer discards the writes that exceed its limit.
+type boundedBuffer struct {
+	content []byte
+	limit   limited.Size
+	full    bool
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if b.full = b.full || limited.Size(len(b.content)+len(p)) > b.limit; !b.full {
+		b.content = append(b.content, p...)
+	}
+	return len(p), nil
+}

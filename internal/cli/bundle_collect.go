@@ -1,0 +1,196 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/content"
+	"github.com/kubewright/kubewright/internal/bundle/pull"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+// collectFlags holds the flags of "bundle collect".
+type collectFlags struct {
+	*bundleFlags
+	file, caFile                string
+	platforms, mirrors, exclude []string
+}
+
+func newBundleCollect(common *bundleFlags) *cobra.Command {
+	f := &collectFlags{bundleFlags: common}
+	c := &cobra.Command{
+		Use:   "collect",
+		Short: "Download the charts and images of your applications",
+		Long: `Downloads the charts and container images that the cluster file's manifests and charts need, for an
+air-gapped site. They are stored as a collection under the cluster's name, and replace its earlier collection.
+"kubewright apply" loads the images onto the nodes. "kubewright bundle export" and "kubewright bundle push" include
+them.
+
+It finds the images in Pod templates of any kind, in rendered charts with their hooks, and in each entry's images
+field. Images that the bundle has are skipped. Charts are rendered with the bundle's helm if that runs on this
+workstation, and otherwise with the helm on PATH.
+
+It uses the CAs and credentials under registries in the cluster file, or else those saved by "docker login". It
+honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeated.`,
+		Example: `  kubewright bundle collect
+  kubewright bundle collect --file prod.yaml --platform linux/amd64,linux/arm64
+  kubewright bundle collect --mirror docker.io=https://harbor.example/hub`,
+		Args: cobra.NoArgs,
+		RunE: f.run,
+	}
+	p := c.Flags()
+	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
+	p.StringSliceVar(&f.platforms, "platform", nil, "`platforms` of the nodes (default: those of the stored bundles)")
+	p.StringArrayVar(&f.mirrors, "mirror", nil, "mirror for a registry or repository, as `ORIGIN=URL`; repeat for each")
+	p.StringVar(&f.caFile, "ca-file", "", "PEM `file` with additional CAs to trust")
+	p.StringArrayVar(&f.exclude, "exclude", nil, "`image` to leave out; repeat for each")
+	return c
+}
+
+func (f *collectFlags) run(c *cobra.Command, _ []string) error {
+	o, err := f.options(c)
+	if err != nil {
+		return err
+	}
+	store, err := f.open(c)
+	if err != nil {
+		return err
+	}
+	stored, _ := store.List(c.Context()) // the images of an unreadable bundle are downloaded like others
+	for _, b := range stored {
+		if o.Kubernetes = cmp.Or(o.Kubernetes, b.Kubernetes); b.Kubernetes == o.Kubernetes {
+			o.Bundles = append(o.Bundles, b)
+			if len(f.platforms) == 0 {
+				o.Platforms = append(o.Platforms, b.Platform)
+			}
+		}
+	}
+	if len(o.Platforms) == 0 {
+		o.Platforms = []string{pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH)}
+	}
+	var warnings []string
+	line := report.NewStatusLine(c.ErrOrStderr())
+	o.Progress = func(message string) { line.Set(func() string { return message }) }
+	o.Warn = func(message string) { warnings = append(warnings, message) }
+	collection, err := content.Collect(c.Context(), store, o)
+	line.End()
+	for _, warning := range warnings {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
+	}
+	switch {
+	case err != nil:
+		return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
+	case f.output == "json":
+		return report.JSON(c.OutOrStdout(), collection)
+	}
+	return report.Collected(c.OutOrStdout(), collection)
+}
+
+// options reads the flags and the cluster file.
+func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) {
+	o.Platforms, o.Exclude = slices.Compact(slices.Sorted(slices.Values(f.platforms))), f.exclude
+	for _, platform := range o.Platforms {
+		if platform != "linux/amd64" && platform != "linux/arm64" {
+			return o, cmdline.Usagef("--platform: expected linux/amd64 or linux/arm64, but got %q", platform)
+		}
+	}
+	if o.Mirrors, err = content.ParseMirrors(f.mirrors); err != nil {
+		return o, cmdline.Usagef("--mirror: %w", err)
+	}
+	if f.caFile != "" {
+		if o.CAs, err = limited.ReadFile(f.caFile, limited.Settings); err != nil {
+			return o, cmdline.Usagef("--ca-file: %w", err)
+		}
+		if !x509.NewCertPool().AppendCertsFromPEM(o.CAs) {
+			return o, cmdline.Usagef("--ca-file: %s contains no PEM certificate", f.caFile)
+		}
+	}
+	in, err := readInput(c, []string{f.file}, false)
+	if err != nil {
+		return o, err
+	}
+	spec, err := v1alpha1.Parse(in.name, in.content)
+	if err != nil {
+		return o, err
+	}
+	if len(spec.Manifests)+len(spec.Charts) == 0 {
+		return o, cmdline.Usagef("%s has no manifests or charts, so there is nothing to collect", in.name)
+	}
+	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
+	loaded, err := cluster.Load(c.Context(),
+		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts}, in.dir)
+	if err != nil {
+		fmt.Fprintf(c.ErrOrStderr(), "Warning: continuing without these settings of %s:\n%v\n", in.name, err)
+	}
+	o.Cluster, o.Kubernetes = spec.Name, spec.KubernetesVersion
+	o.Registries, o.Applications = loaded.Registries, loaded.Applications
+	if spec.HasRegistry() {
+		o.OwnRegistry = spec.Registry.Host()
+	}
+	return o, nil
+}
+
+// prepareApplications completes the cluster's manifests and charts from the store. It fetches missing charts only for
+// plan and apply.
+func (f *clusterFlags) prepareApplications(c *cobra.Command, desired *cluster.Cluster, store *bundle.Store,
+	file string) {
+	p := content.Preparation{Store: store, Command: store.CollectCommand(file),
+		Warn: func(message string) { fmt.Fprintln(c.ErrOrStderr(), "Warning:", message) }}
+	if f.fetchCharts {
+		p.Fetch = content.FetchTimeout
+	}
+	p.Prepare(c.Context(), desired)
+}
+
+// collectionsFlag is the flag --collections, which selects collections by the names of their clusters.
+type collectionsFlag struct{ names []string }
+
+func (f *collectionsFlag) add(c *cobra.Command, byDefault string) {
+	c.Flags().StringSliceVar(&f.names, "collections", nil,
+		"`clusters` whose collections to include, or \"\" for none (default: "+byDefault+")")
+}
+
+// find returns the selected collections. Without the flag, it returns those of the given clusters that exist, or all if
+// no clusters are given.
+func (f *collectionsFlag) find(ctx context.Context, store *bundle.Store, clusters ...string) ([]*bundle.Collection,
+	error) {
+	if f.names != nil && len(f.names) == 0 {
+		return nil, nil
+	}
+	if f.names != nil {
+		clusters = f.names
+	}
+	list, err := store.Collections(ctx, clusters...)
+	if err != nil {
+		return nil, fmt.Errorf("%w, or leave it out with --collections", err)
+	}
+	for _, name := range f.names {
+		if !slices.ContainsFunc(list, func(c *bundle.Collection) bool { return c.Cluster == name }) {
+			return nil, cmdline.Usagef("the store %s has no collection %s; see \"kubewright bundle list\"", store.Dir(),
+				name)
+		}
+	}
+	return list, nil
+}
+
+// adviseMirrors names the registries of pushed images for which nodes do not try the cluster's own registry.
+func adviseMirrors(c *cobra.Command, mirrorOf, origins []string) {
+	missing := slices.DeleteFunc(slices.Clone(origins), func(host string) bool { return slices.Contains(mirrorOf, host) })
+	if len(missing) > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "Note: apply loads the collected images from %s onto the nodes, but nodes do not "+
+			"pull them from this registry. To allow that, set registry.mirrorOf: [%s]\n", strings.Join(missing, ", "),
+			strings.Join(slices.Concat(mirrorOf, missing), ", "))
+	}
+}
