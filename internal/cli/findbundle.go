@@ -68,7 +68,12 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 	if err != nil {
 		return nil, err
 	}
-	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content}
+	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
+		Applications: w.cluster.Applications.Digest()}
+	if in.saved != nil && in.saved.Applications != w.saved.Applications {
+		return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or cannot " +
+			`be read; nothing was changed. Run "kubewright plan" again`)
+	}
 	w.apply.Bundles, o.Blobs = stored, storeBlobs{store}
 	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
 		o.LockFirst = false // choosing among the platforms needs the hosts' facts

@@ -24,6 +24,9 @@ type Saved struct {
 	Bundle     string `json:"bundle"`
 	// OtherBundles holds the digests of the bundles for the hosts of other platforms, by platform.
 	OtherBundles map[string]string `json:"otherBundles,omitempty"`
+	// Applications is the digest of the contents of manifests and charts. The plan's own digest misses changes that it
+	// does not show, such as those in Secrets.
+	Applications string `json:"applications,omitempty"`
 	// Digest is the result of Plan.Digest.
 	Digest string `json:"digest"`
 	Counts Counts `json:"counts"`
