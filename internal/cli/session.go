@@ -79,7 +79,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			begun.Close()
 		}
 	}()
-	if w.cluster, err = cluster.Load(ctx, spec, in.dir); err != nil {
+	load := cluster.Load
+	if f.store == "" { // Without a bundle there is no plan, and only a plan needs the contents.
+		load = cluster.LoadWithoutApplications
+	}
+	if w.cluster, err = load(ctx, spec, in.dir); err != nil {
 		return nil, cmdline.Usagef("%s: %w", name, err)
 	}
 	if f.onlyHost != "" {
