@@ -14,7 +14,7 @@ import (
 //   - the value after a name that suggests a secret (--oidc-client-secret=, DB_PASSWORD:), even in comments: the rest
 //     of the line, its continuation lines, and the next line if the value starts there; paths, booleans and durations
 //     stay
-//   - the values of environment variables (value:), regardless of their names
+//   - the values of environment variables (value:) and of Helm charts (values:), regardless of their names
 //   - private keys, bootstrap tokens, service account tokens, and credentials in headers and URLs
 //   - random-looking words: at least 20 characters with mixed case and digits, or at least 32 hex digits; digests and
 //     SSH public keys stay
@@ -147,7 +147,7 @@ func secretIn(line string) (at int, follows, found bool) {
 	for _, n := range secretPatterns().name.FindAllStringIndex(line, -1) {
 		name, rest := line[n[0]:n[1]], line[n[1]:]
 		named := secretPatterns().separator.FindString(rest)
-		variable := name == "value" && strings.Contains(named, ":")
+		variable := (name == "value" || name == "values") && strings.Contains(named, ":")
 		if !variable && !namesSecret(name) {
 			continue
 		}

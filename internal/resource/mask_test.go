@@ -37,6 +37,11 @@ func TestMask(t *testing.T) {
 		{"- echo \"X-Api-Key: tiger\"", "- echo \"X-Api-Key: (not shown)"},
 		{"client-key-data: tiger", "client-key-data: (not shown)"},
 
+		// A chart's values, whatever their names.
+		{"- {name: a, values: {dsn: tiger}}", "- {name: a, values: (not shown)"},
+		{"- name: a\n  values:\n    dsn: tiger\n  valuesFiles: [b]",
+			"- name: a\n  values:\n    (not shown)\n  valuesFiles: [b]"},
+
 		// Values on separate lines.
 		{"- --token\n- tiger\n- --v=2", "- --token\n(not shown)\n- --v=2"},
 		{"args: [--token,\n  tiger]\nimage: x", "args: [--token,\n  (not shown)\nimage: x"},

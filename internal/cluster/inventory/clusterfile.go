@@ -17,7 +17,8 @@ const (
 
 // FileSteps returns steps that store two exact copies of the cluster file on each control plane. The first allows
 // recovery if the workstation is lost. The second is written only when the cluster is healthy, so that the user can
-// roll back a bad change. The file holds no secrets, only references to them. If content is empty, there are no steps.
+// roll back a bad change. The file refers to secrets instead of holding them, but a chart's inline values may hold
+// some, so only root can read the copies. If content is empty, there are no steps.
 func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) []plan.Step {
 	if len(content) == 0 {
 		return nil
