@@ -246,6 +246,26 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		list = append(list,
 			NamedFile{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
 	}
+	return append(list, applicationFiles(spec)...)
+}
+
+// applicationFiles returns the local files and directories of manifests and charts.
+func applicationFiles(spec *v1alpha1.Cluster) []NamedFile {
+	var list []NamedFile
+	for i, m := range spec.Manifests {
+		list = append(list, NamedFile{fmt.Sprintf("manifests[%d].path", i), m.Path,
+			"the manifest " + m.Name + " stays unchanged until you put its files back"})
+	}
+	for i, c := range spec.Charts {
+		if !c.IsRemote() {
+			list = append(list, NamedFile{fmt.Sprintf("charts[%d].chart", i), c.Chart,
+				"the release " + c.Name + " stays unchanged until you put its chart back"})
+		}
+		for n, name := range c.ValuesFiles {
+			list = append(list, NamedFile{fmt.Sprintf("charts[%d].valuesFiles[%d]", i, n), name,
+				fmt.Sprintf(`"helm get values %s --namespace %s" prints the merged values`, c.Name, c.Namespace)})
+		}
+	}
 	return list
 }
 

@@ -73,6 +73,8 @@ files:
 - {source: gpu, path: /etc/gpu, roles: [worker]}
 audit: {policy: audit.yaml}
 addons: {coreDNS: {corefile: Corefile}}
+manifests: [{name: web, path: web}]
+charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valuesFiles: [db.yaml]}]
 `)
 	var got []string
 	for _, n := range NamedFiles(spec) {
@@ -88,6 +90,8 @@ addons: {coreDNS: {corefile: Corefile}}
 		"files[1].source gpu: hosts with the role worker have a copy at /etc/gpu",
 		"audit.policy audit.yaml: control planes have a copy at /etc/kubernetes/audit-policy.yaml",
 		"addons.coreDNS.corefile Corefile: the ConfigMap kube-system/coredns has a copy",
+		"manifests[0].path web: the manifest web stays unchanged until you put its files back",
+		`charts[0].valuesFiles[0] db.yaml: "helm get values db --namespace default" prints the merged values`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
