@@ -85,6 +85,7 @@ configuration:
 					return err
 				}
 			}
+			in.Examples = true
 			text, err := draft.File(in)
 			if err != nil {
 				return draftError(in, err)

@@ -29,7 +29,7 @@ func TestInit(t *testing.T) {
 	}
 	c, err := v1alpha1.Parse("cluster.yaml", content)
 	if err != nil || len(c.Hosts) != 4 || c.Hosts[0].Name != "cp1" || c.Hosts[3].Name != "worker" ||
-		c.Hosts[3].Address != "10.0.0.21" {
+		c.Hosts[3].Address != "10.0.0.21" || !strings.Contains(string(content), "\n#charts:\n") {
 		t.Errorf("%v\n%s", err, content)
 	}
 	if out, err := runCLI("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||

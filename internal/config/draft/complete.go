@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
 )
 
 // Complete returns a parsed cluster as YAML, with defaults filled in and host ranges expanded.
@@ -38,9 +39,11 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 }
 
 // tidy converts JSON style to YAML block style and, if prune is true, removes empty sections. It keeps them below
-// "config", because Kubernetes distinguishes an empty section from a missing one.
+// "config" and "values", because Kubernetes and Helm distinguish an empty section from a missing one.
 func tidy(n *yaml.Node, prune bool) {
-	n.Style = 0
+	if _, isBoolean := kubeyaml.OldBoolean(n.Value); prune || !isBoolean { // among a chart's values, "no" needs quotes
+		n.Style = 0
+	}
 	if n.Kind != yaml.MappingNode {
 		for _, item := range n.Content {
 			tidy(item, prune)
@@ -51,7 +54,7 @@ func tidy(n *yaml.Node, prune bool) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		tidy(key, prune)
-		tidy(value, prune && key.Value != "config")
+		tidy(value, prune && key.Value != "config" && key.Value != "values")
 		if !prune || value.Kind != yaml.MappingNode || len(value.Content) > 0 {
 			kept = append(kept, key, value)
 		}

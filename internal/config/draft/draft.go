@@ -55,6 +55,8 @@ type Input struct {
 	Kubelet v1alpha1.Kubelet
 	// Full appends all other fields as comments, each with its description and default.
 	Full bool
+	// Examples appends the optional add-ons, a manifest and a chart as comments. Full takes precedence.
+	Examples bool
 }
 
 // Split returns the number of control plane nodes for a cluster with the given number of hosts, and whether they are
@@ -180,6 +182,8 @@ func File(in Input) (string, error) {
 			return "", err
 		}
 		b.WriteString("\n" + rest)
+	} else if in.Examples {
+		b.WriteString("\n" + examples(c))
 	}
 	return b.String(), nil
 }
