@@ -17,13 +17,13 @@ type Manifest struct {
 	CreateOnce bool `json:"createOnce,omitempty"`
 	// Images lists images to collect for an air-gapped site, in addition to those in the entry's Pod templates.
 	Images []string `json:"images,omitempty"`
-	// Timeout limits the wait for the entry's workloads, such as 10m; 5m by default.
+	// Timeout limits the wait for the entry's workloads, from 1s to 2h; 5m by default.
 	Timeout string `json:"timeout,omitempty"`
 }
 
 // Chart is a Helm chart that Kubewright installs.
 type Chart struct {
-	// Name of the Helm release, a DNS label that is unique among manifests and charts.
+	// Name of the Helm release, a DNS label of up to 53 characters that is unique among manifests and charts.
 	Name string `json:"name"`
 	// Chart is a directory or an archive relative to the cluster file, an oci:// address, or the chart's name in
 	// repository.
@@ -42,7 +42,7 @@ type Chart struct {
 	After []string `json:"after,omitempty"`
 	// Images lists images to collect for an air-gapped site, in addition to those in the chart's Pod templates.
 	Images []string `json:"images,omitempty"`
-	// Timeout limits the wait for the release's hooks and workloads, such as 10m; 5m by default.
+	// Timeout limits the wait for the release's hooks and workloads, from 1s to 2h; 5m by default.
 	Timeout string `json:"timeout,omitempty"`
 }
 

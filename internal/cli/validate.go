@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
@@ -22,7 +23,8 @@ func newValidate() *cobra.Command {
 		Short: "Check a cluster file for errors",
 		Long: `Validates the cluster file (default cluster.yaml) and reports all errors at once, each with its line,
 column, reason and expected value. It also warns about missing files, and about settings that have no effect or are
-probably mistakes. It connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
+probably mistakes. It reads the local files of manifests and charts, and reports the first error in each entry. It
+connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
 
 With --print, it prints the file with defaults filled in and ranges expanded to one entry for each host. With
 --output json, that result is in the field "cluster".`,
@@ -37,7 +39,10 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			if err != nil {
 				return err
 			}
-			cluster, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
+			spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
+			if err == nil {
+				err = checkApplications(in, spec)
+			}
 			var invalid v1alpha1.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
 				return err
@@ -52,7 +57,7 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 				}
 				answer := map[string]any{"file": in.name, "problems": problems, "warnings": warnings}
 				if complete {
-					answer["cluster"] = cluster
+					answer["cluster"] = spec
 				}
 				if err := report.JSON(c.OutOrStdout(), answer); err != nil {
 					return err
@@ -66,9 +71,9 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			if err != nil {
 				return err
 			}
-			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, cluster.Name, words.Count(len(cluster.Hosts), "host"))
+			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, spec.Name, words.Count(len(spec.Hosts), "host"))
 			if complete {
-				if text, err = draft.Complete(cluster); err != nil {
+				if text, err = draft.Complete(spec); err != nil {
 					return err
 				}
 			}
@@ -79,6 +84,25 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges expanded")
 	return c
+}
+
+// checkApplications returns a v1alpha1.InvalidError if the local files of a manifest or chart are missing or invalid.
+func checkApplications(in input, spec *v1alpha1.Cluster) error {
+	loaded, errs := cluster.LoadApplications(spec, in.dir), map[string]error{}
+	for i, m := range loaded.Manifests {
+		if m.Err != nil {
+			errs[fmt.Sprintf("manifests[%d]", i)] = m.Err
+		}
+	}
+	for i, chart := range loaded.Charts {
+		if chart.Err != nil {
+			errs[fmt.Sprintf("charts[%d]", i)] = chart.Err
+		}
+	}
+	if len(errs) == 0 {
+		return nil
+	}
+	return v1alpha1.InvalidError{Problems: v1alpha1.Locate(in.name, in.content, errs)}
 }
 
 // plannedField matches the paths of mirrors and package lists.
