@@ -130,6 +130,12 @@ var AddonsReady = plan.Goal{Name: "storage, load balancer and ingress add-ons"}
 // rolled out. The manifests and charts components provide this goal.
 func ApplicationReady(name string) plan.Goal { return plan.Goal{Name: "application " + name} }
 
+// ApplicationImages returns the goal that is reached when nearly all nodes have the collected images of the named
+// manifest or chart. The runtime package provides this goal, if the entry has such images.
+func ApplicationImages(name string) plan.Goal {
+	return plan.Goal{Name: "collected images of " + name, Mostly: true}
+}
+
 // Quorum returns the goal that is reached when a majority of an etcd cluster's members are healthy. The step that runs
 // each member contributes to this goal.
 func Quorum(e cluster.EtcdCluster) plan.Goal {

@@ -29,6 +29,7 @@ var layers = []string{
 	"client/agent/packed client/agent/protocol cluster/clustertest inspect/inspecttest",
 	"engine/plan",
 	"resource/kinds resource/local",
+	"resource/container/collected",
 	"resource/container/*",
 	"resource/container/containerd",
 	"resource/*",

@@ -41,6 +41,8 @@ type Kubernetes struct {
 	RuntimeDown bool `json:"runtimeDown,omitempty"`
 	// Store describes faults in the container runtime's store.
 	Store RuntimeStore `json:"store,omitzero"`
+	// CollectedImages lists the images of manifests and charts that Kubewright has loaded.
+	CollectedImages []string `json:"collectedImages,omitempty"`
 	// EarlierCNI lists the files in CNIDir on a host where Kubewright has not set up a runtime. They are left over from
 	// another cluster.
 	EarlierCNI []string `json:"earlierCNI,omitempty"`

@@ -68,6 +68,7 @@ func (w Input) contents() component.List {
 		network.Component(),
 		dns.Component(),
 		metricsserver.Component(),
+		runtime.CollectedComponent(),
 		renewals.Component(),
 	}
 }
@@ -93,6 +94,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false, omitted)
 	authority.MarkWorkloads(c, more)
+	runtime.AwaitCollectedImages(more)
 	timers, failed := renewals.StepsAfter(c, more)
 	omitted.note(c, timers, failed)
 	steps = slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c))

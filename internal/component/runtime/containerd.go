@@ -63,8 +63,9 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			systemd.UnitActive{Name: containerdUnit},
 			container.RuntimeAnswers{Name: "containerd", Socket: "unix://" + containerdSocket},
 		},
-		images: func(_ component.Context, _ v1alpha1.Host, images []containerd.Image) resource.Resource {
-			return containerd.Images{Images: images, Socket: containerdSocket, Root: r.Root}
+		images: func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
+			return containerd.Images{Images: images, Socket: containerdSocket, Root: r.Root,
+				Spared: collectedNames(in, h)}
 		},
 	}
 }

@@ -67,7 +67,8 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	for _, file := range atStart {
 		list, unit.RestartOn = append(list, file), append(unit.RestartOn, file.ID())
 	}
-	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(imagesOf(in, h))} {
+	pinned := append(namesOf(imagesOf(in, h)), collectedNames(in, h)...)
+	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(pinned)} {
 		list, unit.ReloadOn = append(list, file), append(unit.ReloadOn, file.ID())
 	}
 	return append(list, unit, systemd.Inputs{Unit: crioUnit, Files: resource.TrustStores()})

@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -68,10 +67,10 @@ plugin_dirs = ["/opt/cni/bin"]
 
 // crioPinned returns the drop-in that protects images from the kubelet's garbage collection. It is a separate file,
 // because a change needs only a reload.
-func crioPinned(images []containerd.Image) files.File {
+func crioPinned(images []string) files.File {
 	var names strings.Builder
-	for _, i := range images {
-		names.WriteString("  " + quote(i.Name) + ",\n")
+	for _, image := range images {
+		names.WriteString("  " + quote(image) + ",\n")
 	}
 	return files.NewFile(systemd.CRIOPinned, crioHeader+"[crio.image]\npinned_images = [\n"+names.String()+"]\n")
 }

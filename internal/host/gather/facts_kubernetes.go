@@ -30,6 +30,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -139,6 +140,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		k.RuntimeDown = unhealthy != "" || err != nil
 		k.Store = g.runtimeStore(k)
 	}
+	k.CollectedImages = collected.Recorded(g.env)
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
 		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))
 	}

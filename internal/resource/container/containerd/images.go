@@ -23,7 +23,7 @@ import (
 
 // Images ensures that containerd has a bundle's images for the kubelet, complete and pinned against garbage collection.
 // All images form one resource, because containerd lists them in one call and shared layers are transferred only once.
-// A machine has one such resource.
+// A machine has one such resource for the bundle; package collected wraps another.
 type Images struct {
 	Images []Image `json:"images"`
 	// Socket is containerd's socket. The default is /run/containerd/containerd.sock.
@@ -32,6 +32,10 @@ type Images struct {
 	Root string `json:"root,omitempty"`
 	// Snapshotter is the snapshotter for the kubelet's containers. If it is empty, containerd's default is used.
 	Snapshotter string `json:"snapshotter,omitempty"`
+	// Collected marks the images of users' applications, which form a second set with its own record.
+	Collected bool `json:"collected,omitempty"`
+	// Spared lists the images of the other set, which are never unpinned.
+	Spared []string `json:"spared,omitempty"`
 }
 
 // Image is a container image in a bundle.
@@ -86,7 +90,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil && !stopped {
 		return resource.Observed{}, err
 	}
-	r, err := imagesRecord.Read(env)
+	r, err := i.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -105,7 +109,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		}
 	}
 	for _, name := range slices.Concat(r.Brought, r.Pinned) {
-		if there[name].pinned && !i.wants(name) {
+		if there[name].pinned && i.needless(name) {
 			o.Values[name+" needless"] = pinned
 		}
 	}
@@ -304,7 +308,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
-	r, err := imagesRecord.Read(env)
+	r, err := i.record().Read(env)
 	if err != nil {
 		return err
 	}
@@ -325,7 +329,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			unpinned = append(unpinned, want.Name)
 		}
 	}
-	if err := imagesRecord.Write(env, r); err != nil {
+	if err := i.record().Write(env, r); err != nil {
 		return err
 	}
 	if len(missing) > 0 {
@@ -339,7 +343,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 		}
 	}
 	for _, name := range slices.Concat(r.Brought, r.Pinned) {
-		if there[name].pinned && !i.wants(name) {
+		if there[name].pinned && i.needless(name) {
 			if err := i.label(ctx, env, name, ""); err != nil {
 				return err
 			}
@@ -356,7 +360,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	for _, want := range i.Images {
 		r.Loaded[want.Name] = want.Manifest
 	}
-	return imagesRecord.Write(env, r)
+	return i.record().Write(env, r)
 }
 
 // label sets an image's pinned label to value.
@@ -408,9 +412,13 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	if err := resource.RequireDiskSpace(env, i.root(), room, "loading images"); err != nil {
 		return err
 	}
-	err = env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, from.open)
+	layers := resource.LayerSource(from.open)
+	if i.Collected {
+		layers = verifiedLayers(layers)
+	}
+	err = env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, layers)
 	if err == nil {
-		err = i.rewriteBlobs(ctx, env, manifests, from.open)
+		err = i.rewriteBlobs(ctx, env, manifests, layers)
 	}
 	if err != nil {
 		return fmt.Errorf("loading images: %w", err)
@@ -430,7 +438,8 @@ func readManifest(ctx context.Context, env *resource.Env, image Image) (resource
 	if err := json.Unmarshal(m.Content, &manifest); err != nil || manifest.Config.Digest == "" {
 		return m, fmt.Errorf("blob %s is not an image manifest", image.Manifest)
 	}
-	m.MediaType, m.Config = manifest.MediaType, manifest.Config
+	// An OCI manifest may omit its media type.
+	m.MediaType, m.Config = cmp.Or(manifest.MediaType, imagespec.MediaTypeImageManifest), manifest.Config
 	if m.Configuration, err = readBlob(ctx, env.Blob, m.Config.Digest.String(), maxManifest); err != nil {
 		return m, fmt.Errorf("fetching the image configuration: %w", err)
 	}
@@ -470,13 +479,13 @@ func readBlob(ctx context.Context, blob resource.BlobSource, digest string, limi
 // Undo removes the images that containerd did not have before. An image that existed with different content is only
 // unpinned, because its original content is gone. If containerd is not running, no images can be removed.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	r, err := imagesRecord.Read(env)
+	r, err := i.record().Read(env)
 	if err != nil {
 		return err
 	}
 	there, err := i.list(ctx, env)
 	if errors.Is(err, errNoContainerd) {
-		return env.Files.Remove(imagesRecord.Path)
+		return env.Files.Remove(i.record().Path)
 	}
 	if err != nil {
 		return err
@@ -493,7 +502,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 			}
 		}
 	}
-	return env.Files.Remove(imagesRecord.Path)
+	return env.Files.Remove(i.record().Path)
 }
 
 // removable returns the images that Kubewright loaded and that still exist. It includes the aliases that containerd's

@@ -1,11 +1,13 @@
 package crio
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"path"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -51,6 +53,24 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 		}
 	}
 	return manifests, nil
+}
+
+// writeManifests writes the manifest of an image to dir. If the image is named by the digest of a multi-platform index,
+// it also writes that index, because CRI-O finds such an image only if the index is stored with it.
+func writeManifests(ctx context.Context, env *resource.Env, dir string, image containerd.Image, manifest []byte) error {
+	private, name := resource.Attributes{Mode: 0o600}, "manifest.json"
+	if _, named, _ := strings.Cut(image.Name, "@"); named != "" && named != image.Manifest {
+		index, err := env.Blob(ctx, named)
+		if err != nil {
+			return fmt.Errorf("fetching the index of %s: %w", image.Name, err)
+		}
+		defer func() { _ = index.Close() }()
+		if err := env.Files.Write(path.Join(dir, name), private, index); err != nil {
+			return err
+		}
+		name = strings.TrimPrefix(image.Manifest, "sha256:") + ".manifest.json"
+	}
+	return env.Files.Write(path.Join(dir, name), private, bytes.NewReader(manifest))
 }
 
 // readManifest fetches a manifest and returns it with the blobs that it references.

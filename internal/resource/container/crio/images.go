@@ -2,7 +2,6 @@
 package crio
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -97,8 +96,7 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	}
 	for _, image := range missing {
 		env.ReportProgress("unpacking " + image.Name)
-		if err := env.Files.Write(path.Join(dir, "manifest.json"), resource.Attributes{Mode: 0o600},
-			bytes.NewReader(manifests[image.Name])); err != nil {
+		if err := writeManifests(ctx, env, dir, image, manifests[image.Name]); err != nil {
 			return err
 		}
 		if _, err := env.Output(ctx, i.Importer, "dir:"+dir, image.Name); err != nil {

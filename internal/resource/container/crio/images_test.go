@@ -1,6 +1,8 @@
 package crio
 
 import (
+	"context"
+	"io"
 	"strings"
 	"testing"
 
@@ -32,6 +34,23 @@ func TestImagesDiffer(t *testing.T) {
 		}
 		if err != nil || old != c.old {
 			t.Errorf("%s: %v, %v", c.name, images.Diff(o), err)
+		}
+	}
+}
+
+func TestImageNamedByItsIndex(t *testing.T) {
+	blobs := &hosttest.Contents{}
+	env := hosttest.New("m", blobs).Env(nil)
+	env.Blob = func(context.Context, string) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader("index")), nil
+	}
+	image := containerd.Image{Name: "r/a@" + resource.DigestOf([]byte("index")), Manifest: "sha256:12"}
+	if err := writeManifests(t.Context(), env, "/d", image, []byte("manifest")); err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]string{"/d/manifest.json": "index", "/d/12.manifest.json": "manifest"} {
+		if got, err := resource.ReadUpTo(env, file, 100); string(got) != want {
+			t.Errorf("%s holds %q, %v", file, got, err)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Images ensures that Docker has a bundle's images. Docker cannot pin them against the kubelet's garbage collection. A
-// machine has one such resource.
+// machine has one such resource for the bundle; package collected wraps another, which shares its record.
 type Images struct {
 	Images []containerd.Image `json:"images"`
 	API    API                `json:"api"`
@@ -25,6 +25,9 @@ type Images struct {
 	Root string `json:"root"`
 	// External is true if Docker belongs to the user. Images that Kubewright did not load then never lose their tags.
 	External bool `json:"external,omitempty"`
+	// Collected marks the images of users' applications. An external Docker's own image of the same name, which the
+	// kubelet may have pulled, then counts as loaded.
+	Collected bool `json:"collected,omitempty"`
 }
 
 // imagesRecord stores the images that Kubewright loaded, keyed by name. It is needed because Docker does not keep the
@@ -83,7 +86,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil && !stopped {
 		return o, err
 	}
-	for _, name := range names {
+	for n, name := range names {
 		was, ours := brought[name]
 		switch id := ids[name]; {
 		case stopped && was.ID != "":
@@ -93,6 +96,8 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			continue
 		case id == was.ID:
 			o.Values[name] = was.Manifest
+		case i.External && !ours && i.Collected:
+			o.Values[name] = i.Images[n].Manifest
 		case i.External && !ours:
 			o.Blocked = fmt.Sprintf("Docker already has an image %s, which the bundle's image would replace; if "+
 				"you need it, save it under another name with \"docker tag\", then run \"docker rmi %[1]s\"", name)

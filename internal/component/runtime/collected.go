@@ -1,0 +1,181 @@
+package runtime
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/collected"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/container/docker"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// CollectedImages is the name of the step that loads the images of manifests and charts, and also its Application.
+const CollectedImages = "collected images"
+
+// CollectedComponent returns the component that loads the images from "kubewright bundle collect" onto the nodes.
+func CollectedComponent() component.Component {
+	return component.Component{Name: CollectedImages, Steps: collectedSteps}
+}
+
+func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
+	set := in.Cluster.Applications
+	if len(set.Manifests)+len(set.Charts) == 0 {
+		return nil, nil // earlier images are orphaned, which unpins them
+	}
+	unloadable := map[string][]string{} // image names, by reason
+	for _, h := range in.Reachable(in.Cluster.Nodes()) {
+		selected := selectCollected(in, h)
+		for name, reason := range selected.unloadable {
+			if !slices.Contains(unloadable[reason], name) {
+				unloadable[reason] = append(unloadable[reason], name)
+			}
+		}
+		if len(selected.images)+len(in.Hosts[h.Name].Kubernetes.CollectedImages) == 0 {
+			continue
+		}
+		s := plan.Step{
+			StepID: plan.StepID{Host: h.Name, Name: CollectedImages}, Application: CollectedImages,
+			Resources: []resource.Resource{collectedResource(in, h, selected)},
+			Needs:     []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)},
+		}
+		if !in.Running { // large images would slow down the start of etcd and the control plane
+			s.Needs = append(s.Needs, component.Networked)
+		}
+		for _, entry := range selected.users {
+			s.Provides = append(s.Provides, component.ApplicationImages(entry))
+		}
+		steps = append(steps, s)
+	}
+	return steps, collectedFindings(set.Collected, unloadable)
+}
+
+// selection holds the collected images for one host.
+type selection struct {
+	// known is false if the store has no readable collection. The host then keeps the images that it has.
+	known  bool
+	images []containerd.Image // sorted by name
+	users  []string           // the entries that use the images
+	// unloadable holds, by image name, why the host cannot get an image.
+	unloadable map[string]string
+}
+
+// selectCollected returns the collected images that a host can run, except those that it gets from the bundle anyway.
+func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
+	all := in.Cluster.Applications.Collected
+	if s.known = all != nil && all.Err == nil; !s.known || !in.Cluster.IsNode(h) {
+		return s
+	}
+	s.unloadable = map[string]string{}
+	own, b := namesOf(imagesOf(in, h)), in.BundleOf(h)
+	for _, image := range all.Images {
+		if slices.Contains(own, image.Name) || !image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker) {
+			continue
+		}
+		manifest := image.Manifests[b.Platform]
+		if part, found := b.ImageNamed(image.Name); found {
+			manifest = part.Digest
+		}
+		switch {
+		case manifest == "":
+			s.unloadable[image.Name] = "the collection does not have them for " + b.Platform
+		case in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker && strings.Contains(image.Name, "@"):
+			s.unloadable[image.Name] = dockerDigests
+		default:
+			s.images = append(s.images, containerd.Image{Name: image.Name, Manifest: manifest})
+			s.users = append(s.users, image.Users...)
+		}
+	}
+	s.users = slices.Compact(slices.Sorted(slices.Values(s.users)))
+	return s
+}
+
+const dockerDigests = "Docker cannot load an image under a digest"
+
+func namesOf(images []containerd.Image) (names []string) {
+	for _, image := range images {
+		names = append(names, image.Name)
+	}
+	return names
+}
+
+// collectedNames returns the names of the collected images that must stay pinned on a host.
+func collectedNames(in component.Context, h v1alpha1.Host) []string {
+	if set := in.Cluster.Applications; len(set.Manifests)+len(set.Charts) == 0 {
+		return nil
+	}
+	if s := selectCollected(in, h); s.known {
+		return namesOf(s.images)
+	}
+	return in.Hosts[h.Name].Kubernetes.CollectedImages
+}
+
+func collectedResource(in component.Context, h v1alpha1.Host, s selection) (r collected.Images) {
+	if !s.known {
+		return r
+	}
+	r.Names = namesOf(s.images)
+	switch images := engineOf(in.Cluster.RuntimeOf(h)).images(in, h, s.images).(type) {
+	case containerd.Images:
+		images.Collected, images.Spared = true, namesOf(imagesOf(in, h))
+		r.Containerd = &images
+	case crio.Images:
+		r.CRIO = &images
+	case docker.Images:
+		images.Collected = true
+		r.Docker = &images
+	}
+	return r
+}
+
+// collectedFindings warns about images that nodes have to pull although the cluster has a collection.
+func collectedFindings(c *application.Collected, unloadable map[string][]string) (findings []plan.Finding) {
+	if c == nil {
+		return nil
+	}
+	again := fmt.Sprintf("Run \"%s\" on a connected machine", c.Command)
+	warn := func(message, remedy string) {
+		findings = append(findings, plan.Finding{Application: CollectedImages, Message: message, Remedy: remedy})
+	}
+	if c.Err != nil {
+		warn("no collected images are loaded, because the collection is unreadable: "+c.Err.Error(), again)
+	}
+	if len(c.Outdated) > 0 {
+		warn("nodes may have to pull the images of "+words.List(c.Outdated, 5)+
+			", which changed after the images were collected", again)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(unloadable)) {
+		remedy := again + ", with --platform for every platform of the nodes, unless these nodes do not run the images"
+		if reason == dockerDigests {
+			remedy = "Name the images by their tags, and collect them again"
+		}
+		slices.Sort(unloadable[reason])
+		warn("some nodes must pull "+words.List(unloadable[reason], 5)+", because "+reason, remedy)
+	}
+	return findings
+}
+
+// AwaitCollectedImages makes the steps of each manifest and chart wait for its collected images, if it has any.
+func AwaitCollectedImages(steps []plan.Step) {
+	provided := map[plan.Goal]bool{}
+	for _, s := range steps {
+		if s.Application == CollectedImages {
+			for _, goal := range s.Provides {
+				provided[goal] = true
+			}
+		}
+	}
+	for i, s := range steps {
+		if goal := component.ApplicationImages(s.Application); provided[goal] {
+			steps[i].Needs = append(slices.Clip(s.Needs), goal)
+		}
+	}
+}
