@@ -224,7 +224,8 @@ func TestPruneDoesNotGuessThePlatform(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/arm64")
-	if u, err := s.Unneeded(BundleID{Kubernetes: "v1.37.1"}); err == nil || !strings.Contains(err.Error(), "--platform") {
+	if u, err := s.Unneeded(BundleID{Kubernetes: "v1.37.1"}); err == nil ||
+		!strings.Contains(err.Error(), "--platform") {
 		t.Errorf("without a platform: %+v, %v", u, err)
 	}
 	u, err := s.Unneeded(BundleID{Kubernetes: "v1.37.1", Platform: "linux/arm64"})

@@ -187,7 +187,8 @@ func (f *collectionsFlag) find(ctx context.Context, store *bundle.Store, cluster
 
 // adviseMirrors names the registries of pushed images for which nodes do not try the cluster's own registry.
 func adviseMirrors(c *cobra.Command, mirrorOf, origins []string) {
-	missing := slices.DeleteFunc(slices.Clone(origins), func(host string) bool { return slices.Contains(mirrorOf, host) })
+	missing := slices.DeleteFunc(slices.Clone(origins),
+		func(host string) bool { return slices.Contains(mirrorOf, host) })
 	if len(missing) > 0 {
 		fmt.Fprintf(c.ErrOrStderr(), "Note: apply loads the collected images from %s onto the nodes, but nodes do not "+
 			"pull them from this registry. To allow that, set registry.mirrorOf: [%s]\n", strings.Join(missing, ", "),

@@ -112,7 +112,8 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 		return nil, err
 	}
 	if sum := sha256.Sum256(archive); want != "" && hex.EncodeToString(sum[:]) != want {
-		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s", sum, want)
+		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s", sum,
+			want)
 	}
 	return archive, nil
 }
@@ -189,10 +190,10 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 	switch status := response.StatusCode; status {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return nil, fmt.Errorf("%s: HTTP %d %s (to log in, add credentials for %s under registries)", address.Redacted(),
-			status, http.StatusText(status), address.Host)
+		return nil, fmt.Errorf("%s returned HTTP %d %s (to log in, add credentials for %s under registries)",
+			address.Redacted(), status, http.StatusText(status), address.Host)
 	default:
-		return nil, fmt.Errorf("%s: HTTP %d %s", address.Redacted(), status, http.StatusText(status))
+		return nil, fmt.Errorf("%s returned HTTP %d %s", address.Redacted(), status, http.StatusText(status))
 	}
 	content, err := limited.ReadAll(response.Body, limit)
 	if err != nil {

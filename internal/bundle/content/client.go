@@ -51,7 +51,8 @@ func ParseMirrors(list []string) (map[string]*url.URL, error) {
 			return nil, fmt.Errorf("%s is given twice: remove one", origin)
 		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
 			strings.ContainsAny(to, "?#"):
-			return nil, fmt.Errorf("%s: expected a URL such as https://HOST/PATH, without credentials or a query", origin)
+			return nil, fmt.Errorf("%s: expected a URL such as https://HOST/PATH, without credentials or a query",
+				origin)
 		}
 		mirrors[origin] = u
 	}

@@ -200,7 +200,8 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 				err = o.fetchImage(ctx, store.Collected(), ref, o.Platforms, image)
 			}
 			if err != nil {
-				errs[i] = fmt.Errorf("image %s of %s: %w", image.Name, strings.Join(image.Users, ", "), remoteError{err})
+				errs[i] = fmt.Errorf("image %s of %s: %w", image.Name, strings.Join(image.Users, ", "),
+					remoteError{err})
 			}
 			return nil
 		})
@@ -215,7 +216,8 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 	}
 	for _, image := range images {
 		if has := image.Platforms(); !image.InBundle && len(has) < len(o.Platforms) {
-			o.Warn(fmt.Sprintf("%s exists only for %s, so other nodes cannot run it", image.Name, strings.Join(has, ", ")))
+			o.Warn(fmt.Sprintf("%s exists only for %s, so other nodes cannot run it", image.Name,
+				strings.Join(has, ", ")))
 		}
 	}
 	return nil

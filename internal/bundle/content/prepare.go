@@ -71,7 +71,9 @@ func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2
 					"machine, and bring the result with \"kubewright bundle export\" and \"kubewright bundle import\"",
 					key[0], key[1], err, p.Command)
 			} else if err := p.Store.CacheChart(ctx, key[0], key[1], archive); err != nil {
-				warning.Do(func() { p.Warn("cannot keep charts in the store, so every run fetches them: " + err.Error()) })
+				warning.Do(func() {
+					p.Warn("cannot keep charts in the store, so every run fetches them: " + err.Error())
+				})
 			}
 			for _, chart := range charts {
 				chart.Archive, chart.Err = archive, err

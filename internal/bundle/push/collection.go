@@ -34,7 +34,8 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 		for _, image := range c.Downloaded() {
 			u, err := to.collectedUpload(store, c, image, platform)
 			if err != nil {
-				return fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", image.Name, store.Dir(), err)
+				return fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", image.Name,
+					store.Dir(), err)
 			}
 			var result Image
 			_, digest, byDigest := strings.Cut(image.Name, "@")
@@ -52,8 +53,8 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 			}
 			switch {
 			case errors.Is(err, errPartialIndex):
-				warn(fmt.Sprintf("nodes cannot pull %s from the registry: %v. To push it, name it by its tag", image.Name,
-					err))
+				warn(fmt.Sprintf("nodes cannot pull %s from the registry: %v. To push it, name it by its tag",
+					image.Name, err))
 			case err != nil:
 				return to.explain(fmt.Errorf("pushing %s: %w", image.Name, err), []upload{u})
 			default:
