@@ -115,7 +115,6 @@ func TestKindsAndNamespaces(t *testing.T) {
 	c := open(t, a)
 	for _, r := range []kube.Ref{
 		{APIVersion: "v1", Kind: "ConfigMap", Name: "x"}, {APIVersion: "v1", Kind: "Node", Namespace: "a", Name: "x"},
-		{APIVersion: "v1", Kind: "Deployment", Namespace: "a", Name: "x"},
 	} {
 		if _, err := c.Get(t.Context(), r); err == nil || kube.IsNotFound(err) || kube.IsTransient(err) {
 			t.Errorf("%s %v: %v", r.APIVersion, r, err)

@@ -89,7 +89,7 @@ func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructure
 			return Comparison{}, nil
 		case err != nil:
 			return Comparison{}, err
-		case appliedBy(manager, live, want):
+		case AppliedBy(manager, live, want):
 			return Comparison{Live: live}, nil
 		}
 		trial, err := c.ApplyStrict(ctx, want, manager, true)

@@ -30,11 +30,12 @@ import (
 // Their other effects on a write are irrelevant while no write is needed, although a dry run would show them as desired
 // changes.
 func alreadyApplied(live, want *unstructured.Unstructured) bool {
-	return appliedBy(kube.FieldManager, live, want)
+	return AppliedBy(kube.FieldManager, live, want)
 }
 
-// appliedBy is alreadyApplied for any field manager.
-func appliedBy(manager string, live, want *unstructured.Unstructured) bool {
+// AppliedBy reports whether the live object shows that applying want as a field manager would change nothing. When in
+// doubt, it returns false.
+func AppliedBy(manager string, live, want *unstructured.Unstructured) bool {
 	owned := appliedFields(manager, live, want.GetAPIVersion())
 	if owned == nil {
 		return false

@@ -33,8 +33,9 @@ func (a *API) kinds() []kube.Kind {
 		for _, item := range list {
 			v, _ := item.(map[string]any)
 			name, _ := v["name"].(string)
-			kinds = append(kinds, kube.Kind{APIVersion: field("spec.group") + "/" + name, Kind: field("spec.names.kind"),
-				Plural: field("spec.names.plural"), Namespaced: field("spec.scope") == "Namespaced"})
+			kinds = append(kinds, kube.Kind{APIVersion: field("spec.group") + "/" + name,
+				Kind: field("spec.names.kind"), Plural: field("spec.names.plural"),
+				Namespaced: field("spec.scope") == "Namespaced"})
 		}
 	}
 	return kinds
