@@ -97,6 +97,11 @@ tests:
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     needs: [bundles]
     covers: [internal/resource/kubeapi, internal/resource/keyrotation]
+  - name: manifests-api
+    run: hack/with-programs.sh ./internal/component/manifests -run TestRealAPIServer
+    needs: [bundles]
+    covers: [internal/client/kube, internal/resource/kubeapi, internal/resource/manifest, internal/resource/workload,
+      internal/component/manifests]
   - name: registry-programs
     run: hack/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]

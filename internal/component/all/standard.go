@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/kubeproxy"
 	"github.com/kubewright/kubewright/internal/component/leave"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/manifests"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/network"
@@ -69,6 +70,7 @@ func (w Input) contents() component.List {
 		dns.Component(),
 		metricsserver.Component(),
 		runtime.CollectedComponent(),
+		manifests.Component(),
 		renewals.Component(),
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/manifest"
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
@@ -76,6 +77,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{},
+	manifest.Entry{}, manifest.Pruned{}, manifest.Trimmed{},
 	workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
 	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{}, kubenode.Leases{},
@@ -91,7 +93,7 @@ var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
-	etcdmember.Healthy{},
+	etcdmember.Healthy{}, manifest.Ready{},
 )
 
 var reportKinds = kindsOf[resource.Report](
@@ -107,7 +109,7 @@ var reportKinds = kindsOf[resource.Report](
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
 	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
-	kubehealth.NamespacesReport{},
+	kubehealth.NamespacesReport{}, manifest.Report{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

@@ -1,0 +1,149 @@
+// Package manifests plans the entries of manifests in the cluster file. It derives steps from the cluster model and
+// performs no I/O.
+package manifests
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/manifest"
+)
+
+// RemovedStep is the name of the step that prunes the entries that are no longer in the cluster file.
+const RemovedStep = "removed manifests"
+
+// removalTime limits the wait for the objects of removed entries, whose timeouts are no longer known.
+const removalTime = 5 * time.Minute
+
+// maxRequest limits the bytes that all entries add to a request to the agent. A larger request than the protocol allows
+// would fail for the cluster's own steps too.
+const maxRequest = 32 << 20
+
+// requestSize estimates the bytes that an entry adds to a request. Each object also appears in the listings of all
+// entries.
+func requestSize(m application.Manifest, entries int) (size int) {
+	const perObject, perListing = 300, 50
+	for _, o := range m.Objects {
+		size += len(o.JSON) + perObject + perListing*(entries+1)
+	}
+	return size
+}
+
+// Component declares the user's manifests.
+func Component() component.Component {
+	return component.Component{Name: "manifests", Steps: Steps, Applications: reports}
+}
+
+func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
+	if len(c.Manifests) == 0 {
+		return nil
+	}
+	return []resource.Report{manifest.Report{API: api, Entries: names(c)}}
+}
+
+func names(c *cluster.Cluster) []string {
+	var list []string
+	for _, m := range c.Manifests {
+		list = append(list, m.Name)
+	}
+	return list
+}
+
+// Steps returns a step for each entry, followed by the step for removed entries. An entry that could not be read gets
+// a blocking finding and a step that fails.
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
+	entries := in.Cluster.Applications.Manifests
+	objects := make([][]manifest.Object, len(entries))
+	steps := make([]plan.Step, len(entries))
+	var findings []plan.Finding
+	room := maxRequest
+	for i, m := range entries {
+		steps[i] = entryStep(in, m)
+		var err error
+		if size := requestSize(m, len(entries)); size > room {
+			err = fmt.Errorf("with this entry, the manifests exceed %d MiB in total; apply fewer objects, or use "+
+				"createOnce to install Flux or Argo CD", maxRequest>>20)
+		} else {
+			room -= size
+			objects[i], err = manifest.ObjectsOf(m)
+		}
+		if err != nil {
+			steps[i].Unavailable = true
+			findings = append(findings, plan.Finding{Blocks: true, Application: m.Name,
+				Message: "manifest " + m.Name + ": " + err.Error(),
+				Remedy:  "No objects of any manifest are deleted until this is corrected"})
+		}
+	}
+	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
+	prunes := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests) && in.Restore == nil && in.Restored == nil
+	namesakes, listings := manifest.Namesakes(objects), make([]manifest.Listing, len(entries))
+	for i := range entries {
+		listings[i] = manifest.ListingOf(objects[i])
+	}
+	for i, m := range entries {
+		if steps[i].Unavailable {
+			continue
+		}
+		e := manifest.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
+			CreateOnce: m.CreateOnce, Wait: m.Wait}
+		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
+		if prunes && !m.CreateOnce {
+			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait)...)
+		}
+	}
+	if prunes {
+		removed := step(in, RemovedStep, RemovedStep)
+		removed.Resources = pruning(in, listings, "", removalTime)
+		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
+		// frees a port or a host name that it needs.
+		applied := plan.Condition{Name: "manifests", Ended: true}
+		for _, s := range steps {
+			applied.Of = append(applied.Of, s.StepID)
+		}
+		if len(applied.Of) > 0 {
+			removed.Requires = []plan.Condition{applied}
+		}
+		steps = append(steps, removed)
+	}
+	return steps, findings
+}
+
+func step(in component.Context, name, application string) plan.Step {
+	return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Application: application,
+		Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady}}
+}
+
+func entryStep(in component.Context, m application.Manifest) plan.Step {
+	s := step(in, "manifest "+m.Name, m.Name)
+	s.Provides = []plan.Goal{component.ApplicationReady(m.Name)}
+	for _, name := range m.After {
+		s.Needs = append(s.Needs, component.ApplicationReady(name))
+	}
+	return s
+}
+
+// pruning returns the resources that prune an entry, or all removed entries if entry is empty. The listings belong to
+// the entries of the cluster file, in order.
+func pruning(in component.Context, listings []manifest.Listing, entry string, wait time.Duration) []resource.Resource {
+	l := manifest.Leftovers{API: in.API, Entry: entry}
+	if entry == "" {
+		l.Present = names(in.Cluster)
+	}
+	for i, m := range in.Cluster.Applications.Manifests {
+		switch {
+		case m.Name == entry:
+			l.Own = listings[i]
+		case m.CreateOnce:
+			l.HandedOver = append(l.HandedOver, listings[i]...)
+		default:
+			l.Others = append(l.Others, listings[i]...)
+		}
+	}
+	return []resource.Resource{manifest.Pruned{Leftovers: l, Wait: wait}, manifest.Trimmed{Leftovers: l}}
+}

@@ -1,0 +1,215 @@
+//go:build programs
+
+package manifests_test
+
+import (
+	"context"
+	"encoding/base64"
+	"flag"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+var programs = flag.String("programs", "", "directory with etcd and kube-apiserver, for TestRealAPIServer")
+
+// TestRealAPIServer runs all scenarios against etcd and kube-apiserver, without controllers. It adds those that need
+// validation, defaults, conversion or admission.
+func TestRealAPIServer(t *testing.T) {
+	env, api := startAPIServer(t)
+	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
+		"redefinition": redefinition, "webhook": deadWebhook, "large": large}
+	maps.Copy(all, scenarios)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, env, api, name)
+			records, err := s.client.List(t.Context(), kube.Ref{APIVersion: "v1", Kind: "ConfigMap"},
+				"kubewright.dev/manifest-record")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range records { // of earlier scenarios
+				s.delete(record(strings.TrimPrefix(r.GetName(), "kubewright-manifest-")))
+			}
+			all[name](s)
+		})
+	}
+}
+
+func invalid(s *site) {
+	s.list("shop", configMap("fine", "one"), deployment("a", "replica: 2,"))
+	s.wantFailure("shop.yaml:3: Deployment $NS/web", ".spec.replica: field not declared in schema")
+	s.wantAbsent(configMap("fine", ""))
+	s.list("shop", "{apiVersion: v1, kind: Namespace, metadata: {name: later}}",
+		deployment("a", "replicas: -1,")).Namespace = "later"
+	s.wantPlan("blocked: shop.yaml:3: Deployment later/web", "must be greater than or equal to 0")
+	s.list("shop", "{apiVersion: v1, kind: Secret, metadata: {name: s}, type: kubernetes.io/tls, "+
+		"stringData: {tls.key: hunter2}}",
+		"{apiVersion: v1, kind: Secret, metadata: {name: t}, stringdata: {a: hunter2}}")
+	s.wantPlan("data[tls.crt]: Required value", ".stringdata: field not declared", "!hunter", "!aHVudGVy")
+	s.list("shop", configMap("fine", "one"), definition(sizeField, "v1"), thing("v1", "colour: red"))
+	s.wantFailure("shop.yaml:5: Thing $NS/t", "colour")
+	s.wantAbsent(configMap("fine", ""))
+}
+
+func immutable(s *site) {
+	job := func(password string) string {
+		return "{apiVersion: batch/v1, kind: Job, metadata: {name: j}, spec: {template: {spec: {" +
+			"restartPolicy: Never, containers: [{name: c, image: i, env: [{name: PASSWORD, value: " +
+			password + "}]}]}}}}"
+	}
+	s.list("shop", deployment("a", ""), job("hunter1"))
+	s.apply()
+	s.list("shop", deployment("b", ""), job("hunter2"))
+	s.wantFailure("field is immutable", "kubectl --namespace $NS delete deployment.apps web", "delete job.batch j",
+		"!hunter")
+	s.wantPresent(deployment("a", ""), job("x"))
+}
+
+func sharedFields(s *site) {
+	const role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: $NS}, rules: [], " +
+		"aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}]}}"
+	s.list("shop", deployment("a", ""), role,
+		"{apiVersion: v1, kind: Service, metadata: {name: s, annotations: null}, "+
+			"spec: {type: NodePort, ports: [{port: 80}]}}")
+	s.apply()
+	s.patch(deployment("a", ""), "{spec: {replicas: 7}}")
+	s.patch(role, "{rules: [{apiGroups: [''], resources: [pods], verbs: [get]}]}")
+	s.wantEmptyPlan()
+	s.wantText(s.status(), "shop is not-ready: Deployment $NS/web")
+	s.patch(deployment("a", ""), "{status: {observedGeneration: 2, replicas: 7, updatedReplicas: 7, readyReplicas: 7, "+
+		"availableReplicas: 7}}", "status")
+	s.wantText(s.status(), "shop is ready")
+}
+
+func redefinition(s *site) {
+	const fields = sizeField + ", colour: {type: string}"
+	s.list("shop", definition(sizeField, "v1"), thing("v1", "size: 1"))
+	s.apply()
+	s.wantText(s.status(), "shop is ready")
+	s.patch(thing("v1", ""), "{metadata: {labels: {other: kept}}}")
+	s.list("shop", definition(fields, "v1"), thing("v1", "size: 1, colour: red"))
+	s.wantPlan("Thing $NS/t: not compared → applied", "!blocked")
+	s.apply()
+	s.list("shop", definition(fields, "v1", "v2"), thing("v2", "size: 1, colour: red"))
+	s.wantPlan("!deleted", "!blocked", "!Thing $NS/t: absent")
+	s.apply()
+	s.wantText(s.live(thing("v2", "")), "kept")
+}
+
+func deadWebhook(s *site) {
+	hook := "{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: " +
+		"{name: $NS}, webhooks: [{name: a.b.test, sideEffects: None, admissionReviewVersions: [v1], clientConfig: " +
+		"{url: 'https://" + freeAddress(s.T) + "'}, rules: [{apiGroups: [$NS.test], apiVersions: [v1], " +
+		"operations: [CREATE], resources: [things]}]}]}"
+	s.put(hook)
+	s.list("shop", definition(sizeField, "v1"), thing("v1", "")).Timeout = "2s"
+	s.wantFailure("shop.yaml:3", `failed calling webhook "a.b.test"`, "retried for 2s")
+	s.delete(hook)
+	s.list("shop", definition(sizeField, "v1"), thing("v1", ""))
+	s.apply()
+}
+
+// large applies 2,000 objects and 10 MB of definitions.
+func large(s *site) {
+	var objects, fields []string
+	for i := range 2000 {
+		objects = append(objects, configMap(fmt.Sprint("c", i), "one"))
+	}
+	for i := range 1000 {
+		fields = append(fields, fmt.Sprintf("f%d: {type: string, description: %s}", i, strings.Repeat("x", 1000)))
+	}
+	for i := range 10 {
+		objects = append(objects,
+			strings.ReplaceAll(definition(strings.Join(fields, ", "), "v1"), "$NS.", fmt.Sprintf("$NS%d.", i)))
+	}
+	s.list("shop", objects...)
+	for _, phase := range []struct {
+		name string
+		run  func()
+	}{{"apply", s.apply}, {"plan", s.wantEmptyPlan}, {"prune", func() { s.unlist("shop"); s.apply() }}} {
+		start := time.Now()
+		phase.run()
+		s.Logf("%s took %s", phase.name, time.Since(start))
+	}
+}
+
+func freeAddress(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	return l.Addr().String()
+}
+
+func startAPIServer(t *testing.T) (*resource.Env, kubeapi.API) {
+	if *programs == "" {
+		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
+	}
+	dir, ca, server, etcd, peer := t.TempDir(), resourcetest.Ours(), freeAddress(t), freeAddress(t), freeAddress(t)
+	crt, key := resourcetest.Pair(ca, pki.Request{CommonName: "admin", Organizations: []string{"system:masters"},
+		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Server: true, Client: true,
+		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
+	for name, content := range map[string]string{"ca.crt": string(ca.Certificate), "a.crt": crt, "a.key": key} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, line := range []string{
+		fmt.Sprintf(`etcd --data-dir=data --unsafe-no-fsync --listen-client-urls=http://%s
+			--advertise-client-urls=http://%[1]s --listen-peer-urls=http://%s --initial-advertise-peer-urls=http://%[2]s
+			--initial-cluster=default=http://%[2]s`, etcd, peer),
+		fmt.Sprintf(`kube-apiserver --etcd-servers=http://%s --bind-address=127.0.0.1 --secure-port=%d
+			--advertise-address=127.0.0.1 --endpoint-reconciler-type=none --tls-cert-file=a.crt
+			--tls-private-key-file=a.key --client-ca-file=ca.crt --service-account-key-file=a.key
+			--service-account-signing-key-file=a.key --service-account-issuer=a --authorization-mode=RBAC`,
+			etcd, netip.MustParseAddrPort(server).Port()),
+	} {
+		words := strings.Fields(line)
+		c := exec.CommandContext(t.Context(), filepath.Join(*programs, words[0]), words[1:]...)
+		c.Dir = dir
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Wait() }) // the context has killed it
+	}
+	env, inBase64 := hosttest.New("m", nil).Env(nil), base64.StdEncoding.EncodeToString
+	env.Kube = &kube.Pool{}
+	t.Cleanup(env.Kube.Close)
+	resourcetest.WriteFile(t, env, "/conf", fmt.Sprintf(`current-context: a
+contexts: [{name: a, context: {cluster: a, user: a}}]
+clusters: [{name: a, cluster: {server: "https://%s", certificate-authority-data: %s}}]
+users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
+		server, inBase64(ca.Certificate), inBase64([]byte(crt)), inBase64([]byte(key))))
+	api := kubeapi.API{Kubeconfig: "/conf", Servers: []string{server}}
+	why, err := resource.Poll(t.Context(), env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
+		c, err := api.Open(ctx, env)
+		if err == nil {
+			_, err = c.Get(ctx, kube.NamespaceRef("kube-public"))
+		}
+		if err != nil {
+			return kubeapi.RetryProbe(ctx, err)
+		}
+		return "", nil
+	})
+	if why != "" || err != nil {
+		t.Fatal(why, err)
+	}
+	return env, api
+}

@@ -1,0 +1,202 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+const (
+	// retryInterval is the time between attempts to apply, check or delete objects.
+	retryInterval = 500 * time.Millisecond
+	// definitionDelay is the time that an API server may need to use a CustomResourceDefinition that it has stored.
+	// With several API servers, it establishes a new one after 5 seconds.
+	definitionDelay = 20 * time.Second
+	// schemaDelay is the time for which an API server may still validate objects against the previous definition.
+	schemaDelay = 3 * time.Second
+)
+
+// Apply records the objects before it applies them, so that those of an interrupted run can be pruned later.
+func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
+	d := resource.DetailsOf[difference](before)
+	if d.Obstacle != "" {
+		return errors.New(d.Obstacle)
+	}
+	c, err := e.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	stored, err := readRecord(ctx, c, e.Name)
+	if err != nil {
+		return err
+	}
+	final := e.finalRecord(stored)
+	if e.handedOver(stored) {
+		return final.write(ctx, c)
+	}
+	started := final
+	started.Applied, started.FinishedJobs = false, stored.FinishedJobs
+	if err := started.write(ctx, c); err != nil {
+		return err
+	}
+	if err := (applier{e, env, c}).run(ctx, d); err != nil {
+		started.Error = kube.OneLineOf(err.Error(), maxError)
+		_ = started.write(ctx, c) // the reason only adds detail to status
+		return err
+	}
+	return final.write(ctx, c)
+}
+
+// applier applies the pending objects of an entry.
+type applier struct {
+	Entry
+	env    *resource.Env
+	client *kube.Client
+}
+
+func (a applier) run(ctx context.Context, d difference) error {
+	pending := a.at(d.Pending)
+	slices.SortStableFunc(pending, func(a, b Object) int { return cmp.Compare(rank(a.Ref), rank(b.Ref)) })
+	definitions := 0
+	for definitions < len(pending) && isDefinition(pending[definitions].Ref) {
+		definitions++
+	}
+	if err := a.applyAll(ctx, pending[:definitions]); err != nil {
+		return err
+	}
+	if err := a.validate(ctx, a.at(d.Redefined)); err != nil {
+		return err
+	}
+	if err := a.applyAll(ctx, pending[definitions:]); err != nil {
+		return err
+	}
+	// The step's probe cannot check these objects, because they may be gone by the time of the next plan.
+	transient := a.expiringJobs()
+	if a.CreateOnce {
+		transient = a.Objects
+	}
+	return a.awaitReady(ctx, refsOf(transient))
+}
+
+func (a applier) at(indexes []int) []Object {
+	var objects []Object
+	for _, i := range indexes {
+		objects = append(objects, a.Objects[i])
+	}
+	return objects
+}
+
+// applyAll applies objects in order. An object that fails for a reason that may end, such as a webhook that does not
+// respond yet, is retried after the others, because it may depend on them.
+func (a applier) applyAll(ctx context.Context, objects []Object) error {
+	var failure error
+	// Requests use the outer context, so that the time limit never cuts off the first pass over a large entry.
+	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(context.Context) (string, error) {
+		var webhooks deadWebhooks
+		reasons := make([]string, len(objects))
+		failure = kindByKind(refsOf(objects), func(i int) (err error) {
+			reasons[i], err = a.apply(ctx, objects[i], &webhooks)
+			return err
+		})
+		var remaining []Object
+		for i, why := range reasons {
+			if why != "" {
+				remaining = append(remaining, objects[i])
+			}
+		}
+		objects = remaining
+		return summarize(reasons), failure
+	})
+	if err = cmp.Or(failure, err); err == nil && why != "" {
+		return fmt.Errorf("%s (retried for %s)", why, a.Wait)
+	}
+	return err
+}
+
+// apply applies one object. It returns a reason if the attempt is worth repeating.
+func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (why string, err error) {
+	t, err := a.prepare(ctx, a.client, o)
+	switch {
+	case err != nil:
+	case t.live != nil && a.CreateOnce:
+	case t.live != nil && t.live.GetDeletionTimestamp() != nil:
+		return a.client.Explain(ctx, describe(t.Ref)+" is re-created once its deletion is complete",
+			a.env.Kernel.Now(), t.Ref), nil
+	case t.live == nil && kindName(t.Ref) == "Node": // only a kubelet may create its Node
+		err = errors.New("the cluster has no such node")
+	default:
+		err = webhooks.try(t.Ref, func() error {
+			_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, false)
+			return err
+		})
+	}
+	switch {
+	case err == nil || isDisconnected(err):
+		return "", kubeapi.MarkTransient(err)
+	case isInvalid(err):
+		return "", errors.New(t.explain(err))
+	case kube.IsUnserved(err):
+		return t.explain(err) + "; install its CustomResourceDefinition, or list the entry that does so in after", nil
+	}
+	return t.explain(err), nil
+}
+
+// validate checks the objects of definitions that were just applied, before any other object is changed.
+func (a applier) validate(ctx context.Context, objects []Object) error {
+	for _, o := range objects {
+		// Other errors, such as an unavailable aggregated API, are reported when the object is applied.
+		if err := kubeapi.AwaitKind(ctx, a.env, a.client, o.Ref, definitionDelay); kube.IsUnserved(err) {
+			return errors.New(target{Object: o}.explain(err))
+		}
+	}
+	why, err := resource.Poll(ctx, a.env, retryInterval, schemaDelay, func(context.Context) (string, error) {
+		var webhooks deadWebhooks
+		problems := make([]string, len(objects))
+		err := concurrently(len(objects), func(i int) error {
+			t, err := a.prepare(ctx, a.client, objects[i])
+			if err == nil && (t.live == nil || !a.CreateOnce) {
+				err = webhooks.try(t.Ref, func() error {
+					_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, true)
+					return err
+				})
+			}
+			if isDisconnected(err) {
+				return kubeapi.MarkTransient(err)
+			}
+			if isInvalid(err) {
+				problems[i] = t.explain(err)
+			}
+			return nil
+		})
+		return summarize(problems), err
+	})
+	if why != "" {
+		return errors.New(why)
+	}
+	return err
+}
+
+// awaitReady waits for the workloads among the objects.
+func (a applier) awaitReady(ctx context.Context, objects []kube.Ref) error {
+	p := Ready{API: a.API, Entry: a.Name, Objects: slices.DeleteFunc(objects, notAwaited)}
+	if len(p.Objects) == 0 {
+		return nil
+	}
+	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(ctx context.Context) (string, error) {
+		return p.Check(ctx, a.env)
+	})
+	if why != "" {
+		return fmt.Errorf("not ready after %s: %s", a.Wait, why)
+	}
+	return err
+}
+
+func notAwaited(r kube.Ref) bool { return !workload.Awaited(r) }

@@ -1,0 +1,214 @@
+package manifest
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Entry applies the objects of one entry of manifests with forced server-side apply. Fields that the objects do not set
+// are left to other managers. It deletes nothing, and is blocked if any object is known to be invalid.
+type Entry struct {
+	kubeapi.API `json:"api"`
+	Name        string   `json:"name"`
+	Objects     []Object `json:"objects"`
+	// Namesakes lists the objects of other entries that have the kind and name of one of Objects, without their JSON.
+	Namesakes []Object `json:"namesakes,omitempty"`
+	// CreateOnce only creates missing objects, and does nothing once that has succeeded.
+	CreateOnce bool `json:"createOnce,omitempty"`
+	// Wait limits each wait for webhooks, kinds and workloads.
+	Wait time.Duration `json:"wait"`
+}
+
+// ID is named after the entry.
+func (e Entry) ID() resource.ID { return resource.ID{Kind: "manifest", Name: e.Name} }
+
+// difference holds the details of an Entry's observation.
+type difference struct {
+	Changes []resource.Change `json:"changes,omitempty"`
+	// Pending lists the objects to apply, and Redefined those of them whose CustomResourceDefinition is also pending.
+	// Both hold indexes of Entry.Objects.
+	Pending   []int `json:"pending,omitempty"`
+	Redefined []int `json:"redefined,omitempty"`
+	// Obstacle explains why Apply must not start. It does not block the plan, because earlier steps may remove it.
+	Obstacle string `json:"obstacle,omitempty"`
+}
+
+// observeTime limits the comparison of an entry, so that slow webhooks cannot hold up a plan indefinitely.
+const observeTime = 3 * time.Minute
+
+// Observe compares the objects and the record with the cluster.
+func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	if problem := e.duplicates(nil); problem != "" {
+		return resource.Observed{State: resource.Present, Blocked: problem}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, observeTime)
+	defer cancel()
+	c, err := e.Open(ctx, env)
+	if e.NotCreatedYet(err) {
+		var d difference
+		for _, o := range e.Objects {
+			d.Changes = append(d.Changes, creation(o.Ref, ""))
+		}
+		return resource.Observed{State: resource.Absent}.WithDetails(d), nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	stored, err := readRecord(ctx, c, e.Name)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	o := resource.Observed{State: resource.Present}
+	if stored.Entry == "" {
+		o.State = resource.Absent
+	}
+	var d difference
+	if !e.handedOver(stored) {
+		x := examination{Entry: e, client: c, stored: stored}
+		if d, o.Blocked, err = x.run(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return resource.Observed{}, fmt.Errorf("the comparison did not finish within %s; check for slow webhooks",
+				observeTime)
+		}
+		if err != nil {
+			return resource.Observed{}, kubeapi.MarkTransient(err)
+		}
+	}
+	switch text := e.finalRecord(stored).encode(); {
+	case len(text) > maxRecord:
+		o.Blocked = "its objects have too many names for one ConfigMap of 1 MiB; split it into several entries"
+	case e.CreateOnce && !stored.CreateOnce && stored.Entry != "":
+		d.Changes = append(d.Changes, resource.Change{What: "objects", Old: "managed", New: "handed over",
+			Why: "createOnce is set, so they are no longer changed or deleted"})
+	case len(d.Changes) == 0 && text != stored.encode():
+		d.Changes = []resource.Change{recordChange(e.Name, stored.Applied || stored.Entry == "")}
+	}
+	return o.WithDetails(d), nil
+}
+
+// Diff lists the objects to create or adopt, and the fields that change.
+func (e Entry) Diff(o resource.Observed) []resource.Change {
+	return resource.DetailsOf[difference](o).Changes
+}
+
+// WhyNot explains the usual reason why an object differs right after it was applied.
+func (e Entry) WhyNot(context.Context, *resource.Env) string {
+	return "a controller or webhook changes it again; remove the field from the manifest"
+}
+
+func creation(r kube.Ref, why string) resource.Change {
+	return resource.Change{What: describe(r), Old: "absent", New: "present", Why: why}
+}
+
+// recordChange describes an update of an entry's record that changes no object.
+func recordChange(entry string, applied bool) resource.Change {
+	c := resource.Change{What: "record of manifest " + entry, Old: "outdated", New: "up to date"}
+	if !applied {
+		c.Why = "the last apply did not finish"
+	}
+	return c
+}
+
+// handedOver reports whether the entry must no longer touch any object.
+func (e Entry) handedOver(stored record) bool { return e.CreateOnce && stored.Applied }
+
+// finalRecord returns the record after a successful apply. It keeps the objects that are still to be pruned.
+func (e Entry) finalRecord(stored record) record {
+	r := record{Entry: e.Name, Applied: true, CreateOnce: e.CreateOnce}
+	if !e.CreateOnce {
+		r.Objects = union(stored.Objects, refsOf(e.Objects))
+		for _, o := range e.expiringJobs() {
+			r.FinishedJobs = append(r.FinishedJobs, o.digest())
+		}
+	}
+	return r
+}
+
+// expiringJobs returns the Jobs that Kubernetes deletes after they have finished.
+func (e Entry) expiringJobs() []Object {
+	return slices.DeleteFunc(slices.Clone(e.Objects), func(o Object) bool {
+		if kindName(o.Ref) != jobKind {
+			return true
+		}
+		u, err := kubeapi.UserObject(o.JSON)
+		if err != nil {
+			return true
+		}
+		_, expires, _ := unstructured.NestedInt64(u.Object, "spec", "ttlSecondsAfterFinished")
+		return !expires
+	})
+}
+
+// digest identifies the object's content and namespace.
+func (o Object) digest() string {
+	sum := sha256.Sum256(slices.Concat([]byte(o.Ref.Namespace), o.JSON))
+	return hex.EncodeToString(sum[:16])
+}
+
+// duplicates names the entry's objects that are listed twice, here or in another entry.
+func (e Entry) duplicates(clusterScoped map[schema.GroupKind]bool) string {
+	var problems []string
+	sources := map[identity]string{}
+	for i, o := range slices.Concat(e.Namesakes, e.Objects) {
+		if clusterScoped[groupKind(o.Ref)] {
+			o.Ref.Namespace = ""
+		}
+		if first, twice := sources[identityOf(o.Ref)]; twice && i >= len(e.Namesakes) {
+			problems = append(problems, kube.OneLine(fmt.Sprintf("%s: %s is also listed at %s; remove one of them",
+				o.Source, o.Ref, first)))
+		}
+		sources[identityOf(o.Ref)] = o.Source
+	}
+	return summarize(problems)
+}
+
+// prepare decodes and labels an object, reads its live version, and checks that the entry may apply it. The result is
+// filled in as far as possible even if there is an error.
+func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, error) {
+	t := target{Object: o}
+	want, err := kubeapi.UserObject(o.JSON)
+	if err != nil {
+		return t, refusal(err.Error())
+	}
+	t.want = want
+	if isRecord(o.Ref) {
+		return t, refusal("its name is reserved for Kubewright; rename it")
+	}
+	if _, labelled := want.GetLabels()[kubeapi.ComponentLabel]; labelled {
+		return t, refusal("the label " + kubeapi.ComponentLabel + " is reserved for Kubewright; remove it")
+	}
+	kind, err := c.Kind(ctx, o.Ref.APIVersion, o.Ref.Kind)
+	if err != nil {
+		return t, err
+	}
+	if !kind.Namespaced {
+		t.Ref.Namespace = ""
+	}
+	want.SetNamespace(t.Ref.Namespace)
+	setMetadata(want, "labels", Label, e.Name)
+	if t.live, err = c.Get(ctx, t.Ref); kube.IsNotFound(err) {
+		return t, nil
+	}
+	if err != nil || e.CreateOnce { // an existing object stays untouched, so its owner is irrelevant
+		return t, err
+	}
+	if adopts(t.live) || wasAdopted(t.live) {
+		setMetadata(want, "annotations", AdoptedAnnotation, "true")
+	}
+	owner, err := foreignOwner(ctx, c, t.live)
+	if owner != "" {
+		return t, refusal("it belongs to " + owner + "; remove it from the manifest, or rename it")
+	}
+	return t, err
+}

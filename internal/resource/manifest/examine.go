@@ -1,0 +1,265 @@
+package manifest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// maxLines is the number of lines of text differences that are shown for one entry.
+const maxLines = 10_000
+
+// examination compares the objects of an entry with the cluster, using only reads and dry runs.
+type examination struct {
+	Entry
+	client *kube.Client
+	stored record
+
+	webhooks deadWebhooks
+	// namespaces caches whether a namespace exists.
+	namespaces sync.Map
+	// redefined holds the kinds whose CustomResourceDefinitions the entry creates or changes.
+	redefined map[schema.GroupKind]bool
+}
+
+// verdict is the result for one object. The zero verdict means that it is up to date.
+type verdict struct {
+	changes []resource.Change
+	// problem explains why the object is invalid.
+	problem string
+	// lacksNamespace is set if the object's namespace does not exist.
+	lacksNamespace bool
+}
+
+// run returns the difference, and the reason if the entry is blocked.
+func (x *examination) run(ctx context.Context) (d difference, blocked string, err error) {
+	clusterScoped, err := x.clusterScoped(ctx)
+	if blocked = x.duplicates(clusterScoped); blocked != "" || err != nil {
+		return d, blocked, err
+	}
+	verdicts := make([]verdict, len(x.Objects))
+	examine := func(definitions bool) error {
+		return concurrently(len(x.Objects), func(i int) (err error) {
+			if isDefinition(x.Objects[i].Ref) == definitions {
+				verdicts[i], err = x.examine(ctx, x.Objects[i])
+			}
+			return err
+		})
+	}
+	if err := examine(true); err != nil {
+		return d, "", err
+	}
+	x.redefined = map[schema.GroupKind]bool{}
+	for i, o := range x.Objects {
+		if kindName(o.Ref) == crdKind && len(verdicts[i].changes) > 0 {
+			x.redefined[definedKind(o)] = true
+		}
+	}
+	if err := examine(false); err != nil {
+		return d, "", err
+	}
+	d, blocked = x.conclude(verdicts)
+	return d, blocked, nil
+}
+
+// conclude combines the verdicts of all objects.
+func (x *examination) conclude(verdicts []verdict) (d difference, blocked string) {
+	var problems []string
+	refs, lines := refsOf(x.Objects), 0
+	for i, v := range verdicts {
+		o := x.Objects[i]
+		problems = append(problems, v.problem)
+		if len(v.changes) == 0 {
+			continue
+		}
+		d.Pending = append(d.Pending, i)
+		if x.redefined[groupKind(o.Ref)] {
+			d.Redefined = append(d.Redefined, i)
+		}
+		if v.lacksNamespace && d.Obstacle == "" && !slices.Contains(refs, kube.NamespaceRef(o.Ref.Namespace)) {
+			v.changes[0].Why = "its namespace does not exist yet"
+			d.Obstacle = kube.OneLine(fmt.Sprintf("%s: %s: namespace %s does not exist; add the Namespace to the "+
+				"manifest, or list the entry that creates it in after", o.Source, o.Ref, o.Ref.Namespace))
+		}
+		for _, c := range v.changes {
+			if lines += len(c.Lines); lines > maxLines && len(c.Lines) > 0 {
+				c.Lines, c.Why = nil, "the difference is not shown, because too much changes"
+			}
+			d.Changes = append(d.Changes, c)
+		}
+	}
+	return d, summarize(problems)
+}
+
+// clusterScoped returns the entry's kinds that are known to have no namespace.
+func (x *examination) clusterScoped(ctx context.Context) (map[schema.GroupKind]bool, error) {
+	kinds := map[schema.GroupKind]bool{}
+	for _, o := range x.Objects {
+		if _, known := kinds[groupKind(o.Ref)]; known {
+			continue
+		}
+		k, err := x.client.Kind(ctx, o.Ref.APIVersion, o.Ref.Kind)
+		if isDisconnected(err) {
+			return nil, err
+		}
+		kinds[groupKind(o.Ref)] = err == nil && !k.Namespaced
+	}
+	return kinds, nil
+}
+
+// definedKind returns the kind that a CustomResourceDefinition defines.
+func definedKind(crd Object) schema.GroupKind {
+	var d struct {
+		Spec struct {
+			Group string `json:"group"`
+			Names struct {
+				Kind string `json:"kind"`
+			} `json:"names"`
+		} `json:"spec"`
+	}
+	_ = json.Unmarshal(crd.JSON, &d) // the dry run rejects an invalid definition
+	return schema.GroupKind{Group: d.Spec.Group, Kind: d.Spec.Names.Kind}
+}
+
+// examine compares one object. If that fails for a reason that the entry itself may remove, such as a webhook that is
+// down or an outdated definition, the object counts as changed.
+func (x *examination) examine(ctx context.Context, o Object) (verdict, error) {
+	t, err := x.prepare(ctx, x.client, o)
+	var v verdict
+	switch {
+	case kube.IsUnserved(err):
+		v, err = x.examineUnserved(ctx, t)
+	case err != nil:
+	case t.live == nil:
+		v, err = x.examineAbsent(ctx, t)
+	case !x.CreateOnce:
+		v, err = x.examinePresent(ctx, t)
+	}
+	_, refused := errors.AsType[refusal](err)
+	switch {
+	case err == nil || isDisconnected(err):
+		return v, err
+	case refused || isInvalid(err) && !x.redefined[groupKind(o.Ref)]:
+		return verdict{problem: t.explain(err)}, nil
+	case len(v.changes) > 0:
+		return v, nil
+	}
+	why := t.message(err)
+	if isInvalid(err) {
+		why = definitionChanges
+	}
+	return notCompared(t.Ref, why), nil
+}
+
+const definitionChanges = "its CustomResourceDefinition changes first"
+
+// notCompared returns the verdict for an object whose changes cannot be previewed.
+func notCompared(r kube.Ref, why string) verdict {
+	return verdict{changes: []resource.Change{{What: describe(r), Old: "not compared", New: "applied", Why: why}}}
+}
+
+// examineUnserved examines an object whose kind the API server does not have in the object's version.
+func (x *examination) examineUnserved(ctx context.Context, t target) (verdict, error) {
+	other, err := x.client.KindInAnyVersion(ctx, t.Ref.APIVersion, t.Ref.Kind)
+	unserved := &kube.UnservedError{APIVersion: t.Ref.APIVersion, Kind: t.Ref.Kind}
+	switch redefined := x.redefined[groupKind(t.Ref)]; {
+	case err == nil && redefined: // the object may exist under the other version
+		return notCompared(t.Ref, definitionChanges), nil
+	case err == nil:
+		return verdict{}, refusal(unserved.Error() + "; use apiVersion " + other.APIVersion)
+	case !kube.IsUnserved(err):
+		return verdict{}, err
+	case !strings.Contains(groupKind(t.Ref).Group, "."): // the group of a CustomResourceDefinition has a dot
+		return verdict{}, refusal(unserved.Error() + "; correct apiVersion or kind")
+	case redefined:
+		return verdict{changes: []resource.Change{creation(t.Ref, "")}}, nil
+	}
+	return verdict{changes: []resource.Change{creation(t.Ref, "the cluster does not have this kind yet")}}, nil
+}
+
+// examineAbsent checks whether a missing object can be created.
+func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, error) {
+	if kindName(t.Ref) == jobKind && slices.Contains(x.stored.FinishedJobs, t.digest()) {
+		return verdict{}, nil
+	}
+	v := verdict{changes: []resource.Change{creation(t.Ref, "")}}
+	exists, err := x.namespaceExists(ctx, t.Ref.Namespace)
+	if err != nil {
+		return v, err
+	}
+	trial := t.want
+	if !exists {
+		// A dry run in another namespace finds the same mistakes. This one always exists, and rarely has limits.
+		v.lacksNamespace, trial = true, t.want.DeepCopy()
+		trial.SetNamespace(metav1.NamespacePublic)
+	}
+	err = x.webhooks.try(kube.RefOf(trial), func() error {
+		_, err := x.client.ApplyStrict(ctx, trial, fieldManager, true)
+		return err
+	})
+	if !exists && (kube.RefusalOf(err) != nil || changesImmutableField(err)) { // these depend on the namespace
+		return v, nil
+	}
+	return v, err
+}
+
+func (x *examination) namespaceExists(ctx context.Context, name string) (bool, error) {
+	if name == "" {
+		return true, nil
+	}
+	if exists, known := x.namespaces.Load(name); known {
+		return exists.(bool), nil
+	}
+	_, err := x.client.Get(ctx, kube.NamespaceRef(name))
+	if err != nil && !kube.IsNotFound(err) {
+		return false, err
+	}
+	x.namespaces.Store(name, err == nil)
+	return err == nil, nil
+}
+
+// examinePresent finds the fields of an existing object that would change.
+func (x *examination) examinePresent(ctx context.Context, t target) (verdict, error) {
+	name := describe(t.Ref)
+	if t.live.GetDeletionTimestamp() != nil {
+		if kindName(t.Ref) == jobKind && slices.Contains(x.stored.FinishedJobs, t.digest()) {
+			return verdict{}, nil
+		}
+		return verdict{changes: []resource.Change{{What: name, Old: "being deleted", New: "present"}}}, nil
+	}
+	var v verdict
+	if adopts(t.live) {
+		v.changes = []resource.Change{{What: name, Old: "unmanaged", New: "adopted",
+			Why: "it already exists, so Kubewright updates it but never deletes it"}}
+	}
+	if kubeapi.AppliedBy(fieldManager, t.live, t.want) {
+		return v, nil
+	}
+	var compared kubeapi.Comparison
+	err := x.webhooks.try(t.Ref, func() (err error) {
+		compared, err = kubeapi.Compare(ctx, x.client, t.want, fieldManager)
+		return err
+	})
+	if err == nil && compared.Live == nil { // it was deleted a moment ago
+		return x.examineAbsent(ctx, t)
+	}
+	for _, c := range compared.Changes {
+		if adopts(t.live) && (strings.Contains(c.What, Label) || strings.Contains(c.What, AdoptedAnnotation)) {
+			continue
+		}
+		c.What, c.Disturbs = name+": "+c.What, false // replacing a user's Pods disrupts no cluster service
+		v.changes = append(v.changes, c)
+	}
+	return v, err
+}

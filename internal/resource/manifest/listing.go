@@ -1,0 +1,73 @@
+package manifest
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// Listing is a set of objects, as short hashes. Each entry must know the objects of all other entries, and their full
+// names would fill the agent's requests. A collision can only keep an object from being deleted.
+type Listing []string
+
+// nameHashSize is the length of the first part of an item of a Listing, which identifies the kind and name. The second
+// part identifies the namespace.
+const nameHashSize = 12
+
+// ListingOf returns the set of the given objects.
+func ListingOf(objects []Object) Listing {
+	var l Listing
+	for _, o := range objects {
+		l = append(l, hashOf(o.Ref))
+	}
+	return l
+}
+
+func hashOf(r kube.Ref) string {
+	name, namespace := sha256.Sum256([]byte(kindName(r)+"/"+r.Name)), sha256.Sum256([]byte(r.Namespace))
+	return base64.RawStdEncoding.EncodeToString(append(name[:nameHashSize*3/4], namespace[:6]...))
+}
+
+// contains returns a function that reports whether the set has an object. An object without a namespace is
+// cluster-scoped, and matches whichever namespace an entry gave it.
+func (l Listing) contains() func(kube.Ref) bool {
+	set := map[string]bool{}
+	for _, hash := range l {
+		set[hash], set[hash[:min(len(hash), nameHashSize)]] = true, true
+	}
+	return func(r kube.Ref) bool {
+		if r.Namespace == "" {
+			return set[hashOf(r)[:nameHashSize]]
+		}
+		return set[hashOf(r)]
+	}
+}
+
+// Namesakes returns, for each list of objects, the objects of the other lists that have the same kind and name as one
+// of its own. See Entry.Namesakes.
+func Namesakes(entries [][]Object) [][]Object {
+	nameOf := func(o Object) identity { return identity{GroupKind: groupKind(o.Ref), name: o.Ref.Name} }
+	byName := map[identity]map[int][]Object{}
+	for i, objects := range entries {
+		for _, o := range objects {
+			if byName[nameOf(o)] == nil {
+				byName[nameOf(o)] = map[int][]Object{}
+			}
+			byName[nameOf(o)][i] = append(byName[nameOf(o)][i], Object{Ref: o.Ref, Source: o.Source})
+		}
+	}
+	namesakes := make([][]Object, len(entries))
+	for i, objects := range entries {
+		done := map[identity]bool{}
+		for _, o := range objects {
+			for other := range entries {
+				if other != i && !done[nameOf(o)] {
+					namesakes[i] = append(namesakes[i], byName[nameOf(o)][other]...)
+				}
+			}
+			done[nameOf(o)] = true
+		}
+	}
+	return namesakes
+}

@@ -1,0 +1,158 @@
+// Package manifest applies the entries of manifests in the cluster file. Entry applies an entry's objects and lists
+// them in a record in the cluster. Pruned deletes the recorded objects that the cluster file no longer lists, and
+// Trimmed then removes them from the record. Ready and Report check an entry's workloads.
+package manifest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+)
+
+// Object is an object of an entry.
+type Object struct {
+	// Ref has the entry's namespace if the object names none. It may therefore have a namespace although its kind is
+	// cluster-scoped, which only the API server knows.
+	Ref kube.Ref `json:"ref"`
+	// Source is the object's file and line: "shop/web.yaml:12".
+	Source string `json:"source"`
+	// JSON is the whole object. It may hold secrets.
+	JSON json.RawMessage `json:"json,omitempty"`
+}
+
+// ObjectsOf returns the objects of an entry, or the reason why they are not all known.
+func ObjectsOf(m application.Manifest) ([]Object, error) {
+	if m.Err != nil {
+		return nil, m.Err
+	}
+	var objects []Object
+	for _, o := range m.Objects {
+		var head struct {
+			APIVersion string `json:"apiVersion"`
+			Kind       string `json:"kind"`
+			Metadata   struct {
+				Name      string `json:"name"`
+				Namespace string `json:"namespace"`
+			} `json:"metadata"`
+		}
+		err := json.Unmarshal(o.JSON, &head)
+		source := fmt.Sprintf("%s:%d", o.File, o.Line)
+		r := kube.Ref{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name,
+			Namespace: cmp.Or(head.Metadata.Namespace, m.Namespace, "default")}
+		if err != nil || !addressable(r) {
+			return nil, fmt.Errorf("%s: the object has no valid apiVersion, kind, name or namespace", source)
+		}
+		if k, err := kube.KindOf(r.APIVersion, r.Kind); err == nil && !k.Namespaced {
+			r.Namespace = ""
+		}
+		objects = append(objects, Object{Ref: r, Source: source, JSON: o.JSON})
+	}
+	return objects, nil
+}
+
+// addressable reports whether a request can name the object.
+func addressable(r kube.Ref) bool {
+	return r.APIVersion != "" && r.Kind != "" && r.Name != "" &&
+		len(rest.IsValidPathSegmentName(r.Name))+len(rest.IsValidPathSegmentName(r.Namespace)) == 0
+}
+
+// identity distinguishes objects. All versions of an API group serve the same objects.
+type identity struct {
+	schema.GroupKind
+	namespace, name string
+}
+
+func identityOf(r kube.Ref) identity { return identity{groupKind(r), r.Namespace, r.Name} }
+
+func groupKind(r kube.Ref) schema.GroupKind {
+	return schema.FromAPIVersionAndKind(r.APIVersion, r.Kind).GroupKind()
+}
+
+// kindName returns an object's kind with its group: "Deployment.apps", or "Secret" in the core group.
+func kindName(r kube.Ref) string { return groupKind(r).String() }
+
+// describe names an object in text that is safe to show.
+func describe(r kube.Ref) string { return kube.OneLine(r.String()) }
+
+// Kinds with their groups, as kindName returns them.
+const (
+	namespaceKind = "Namespace"
+	crdKind       = "CustomResourceDefinition.apiextensions.k8s.io"
+	jobKind       = "Job.batch"
+)
+
+// kindOrder lists kinds in the order in which they are applied, so that objects exist before their users and before
+// the webhooks that need them. All other kinds follow in the order of the files.
+var kindOrder = []string{
+	namespaceKind, crdKind,
+	"PriorityClass.scheduling.k8s.io", "RuntimeClass.node.k8s.io", "StorageClass.storage.k8s.io",
+	"IngressClass.networking.k8s.io", "ResourceQuota", "LimitRange", "NetworkPolicy.networking.k8s.io",
+	"ServiceAccount", "Secret", "ConfigMap", "PersistentVolume", "PersistentVolumeClaim",
+	"ClusterRole.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io",
+	"Role.rbac.authorization.k8s.io", "RoleBinding.rbac.authorization.k8s.io",
+	"Service", "DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", jobKind, "CronJob.batch",
+	"APIService.apiregistration.k8s.io", "MutatingWebhookConfiguration.admissionregistration.k8s.io",
+	"ValidatingWebhookConfiguration.admissionregistration.k8s.io",
+}
+
+// rank returns the position of an object's kind in kindOrder, or the length of that list.
+func rank(r kube.Ref) int {
+	if i := slices.Index(kindOrder, kindName(r)); i >= 0 {
+		return i
+	}
+	return len(kindOrder)
+}
+
+// isDefinition reports whether an object is a Namespace or a CustomResourceDefinition. The API server cannot check
+// other objects until these exist.
+func isDefinition(r kube.Ref) bool { return kindName(r) == namespaceKind || kindName(r) == crdKind }
+
+// requestsAtOnce is the number of objects that are read or written concurrently.
+const requestsAtOnce = 8
+
+// concurrently calls do for 0 to n-1, and returns the first error. It starts no further calls after an error.
+func concurrently(n int, do func(i int) error) error {
+	var g errgroup.Group
+	var failed atomic.Bool
+	g.SetLimit(requestsAtOnce)
+	for i := 0; i < n && !failed.Load(); i++ {
+		g.Go(func() error {
+			err := do(i)
+			if err != nil {
+				failed.Store(true)
+			}
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+// kindByKind calls do for each index of refs in order. Neighbours of the same kind are handled concurrently.
+func kindByKind(refs []kube.Ref, do func(i int) error) error {
+	for start, end := 0, 0; start < len(refs); start = end {
+		for end < len(refs) && groupKind(refs[end]) == groupKind(refs[start]) {
+			end++
+		}
+		if err := concurrently(end-start, func(i int) error { return do(start + i) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func refsOf(objects []Object) []kube.Ref {
+	refs := make([]kube.Ref, len(objects))
+	for i, o := range objects {
+		refs[i] = o.Ref
+	}
+	return refs
+}

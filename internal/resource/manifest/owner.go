@@ -1,0 +1,98 @@
+package manifest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+const (
+	// Label names the entry that owns an object. An object is deleted only while it has this label.
+	Label = "kubewright.dev/manifest"
+	// AdoptedAnnotation marks an object that existed before an entry listed it. Such an object is never deleted.
+	AdoptedAnnotation = "kubewright.dev/adopted"
+	// fieldManager is shared by all entries, so that an object keeps its fields when it moves to another entry. It
+	// differs from kube.FieldManager, whose fields of Nodes an apply would otherwise remove.
+	fieldManager = "kubewright-manifests"
+)
+
+// foreignOwner names the Kubewright component or the installed Helm release that owns an object, or returns "".
+func foreignOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstructured) (string, error) {
+	if component := live.GetLabels()[kubeapi.ComponentLabel]; component != "" {
+		return "Kubewright's component " + kube.OneLine(component), nil
+	}
+	annotations := live.GetAnnotations()
+	release, namespace := annotations["meta.helm.sh/release-name"], annotations["meta.helm.sh/release-namespace"]
+	if release == "" || len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0 {
+		return "", nil
+	}
+	// The annotations remain on objects that an uninstalled release has kept.
+	owner := ""
+	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace},
+		kube.Query{Labels: "owner=helm,name=" + release, PageSize: 1, MaxPages: 1},
+		func(*struct{}) { owner = "the Helm release " + namespace + "/" + release })
+	if err != nil {
+		return "", fmt.Errorf("looking up the Helm release %s: %w", release, err)
+	}
+	return owner, nil
+}
+
+// isRecord reports whether an object has a name that is reserved for records.
+func isRecord(r kube.Ref) bool {
+	return kindName(r) == "ConfigMap" && r.Namespace == metav1.NamespaceSystem &&
+		strings.HasPrefix(r.Name, recordPrefix)
+}
+
+// adopts reports whether an entry that applies a live object takes it over from outside Kubewright's manifests.
+func adopts(live *unstructured.Unstructured) bool {
+	return live != nil && live.GetLabels()[Label] == ""
+}
+
+func wasAdopted(live *unstructured.Unstructured) bool {
+	return live != nil && live.GetAnnotations()[AdoptedAnnotation] != ""
+}
+
+// setMetadata sets a label or an annotation. Unlike SetLabels, it keeps invalid values for the API server to reject.
+func setMetadata(u *unstructured.Unstructured, field, key, value string) {
+	metadata, _ := u.Object["metadata"].(map[string]any) // it exists, because the object has a name
+	if metadata[field] == nil {
+		metadata[field] = map[string]any{}
+	}
+	if values, isMap := metadata[field].(map[string]any); isMap {
+		values[key] = value
+	}
+}
+
+// holdsData reports whether deleting an object would also delete other objects or a volume's data.
+func holdsData(r kube.Ref) bool {
+	return isDefinition(r) || kindName(r) == "PersistentVolumeClaim" || kindName(r) == "PersistentVolume"
+}
+
+// keepReason returns the reason why an object that an entry no longer lists must not be deleted, or "".
+func keepReason(live *unstructured.Unstructured) string {
+	r, controller := kube.RefOf(live), metav1.GetControllerOfNoCopy(live)
+	switch kind := kindName(r); {
+	case holdsData(r):
+		return r.Kind + "s are never deleted"
+	// An entry can create the last two before Kubernetes does, so they may lack the annotation.
+	case kind == "Node", kind == "ServiceAccount" && r.Name == "default",
+		kind == "ConfigMap" && r.Name == "kube-root-ca.crt":
+		return "Kubernetes needs it"
+	case wasAdopted(live):
+		return "it existed before the manifest listed it"
+	case controller != nil:
+		return kube.OneLine(controller.Kind+" "+controller.Name) + " controls it"
+	case live.GetLabels()["kustomize.toolkit.fluxcd.io/name"] != "":
+		return "Flux manages it"
+	case live.GetAnnotations()["argocd.argoproj.io/tracking-id"] != "":
+		return "Argo CD manages it"
+	}
+	return ""
+}

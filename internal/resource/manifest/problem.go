@@ -1,0 +1,108 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// refusal is Kubewright's own reason not to apply an object. Retrying does not help.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// isInvalid reports whether an object was rejected because of its content, so that retrying does not help.
+func isInvalid(err error) bool {
+	if r := kube.RefusalOf(err); r != nil {
+		return !r.Unreachable
+	}
+	_, refused := errors.AsType[refusal](err)
+	return refused || kube.IsInvalid(err) || kube.IsSchemaViolation(err) ||
+		apierrors.IsRequestEntityTooLargeError(err) || apierrors.IsMethodNotSupported(err)
+}
+
+// isDisconnected reports whether a request failed for a reason that has nothing to do with its object.
+func isDisconnected(err error) bool {
+	_, unreachable := errors.AsType[*kube.UnreachableError](err)
+	return unreachable || errors.Is(err, context.Canceled)
+}
+
+// changesImmutableField reports whether the API server rejected an update that a new object could make.
+func changesImmutableField(err error) bool {
+	return apierrors.IsInvalid(err) && kube.RefusalOf(err) == nil &&
+		slices.ContainsFunc([]string{"immutable", "Forbidden: updates to", "may not change", "cannot change",
+			"updates to parameters are forbidden"},
+			func(text string) bool { return strings.Contains(err.Error(), text) })
+}
+
+// target is an object that is prepared for a request.
+type target struct {
+	Object
+	// want is the object to apply. It is nil if the object cannot be decoded.
+	want *unstructured.Unstructured
+	// live is nil if the object does not exist or could not be read.
+	live *unstructured.Unstructured
+}
+
+// message returns the reason for a failure without secrets.
+func (t target) message(err error) string {
+	if t.want == nil {
+		return kube.OneLine(err.Error())
+	}
+	return kubeapi.SafeMessage(err, t.want)
+}
+
+// explain returns the file, line, name and reason for a failure, with advice if there is any.
+func (t target) explain(err error) string {
+	text := fmt.Sprintf("%s: %s: %s", kube.OneLine(t.Source), describe(t.Ref), t.message(err))
+	if t.live == nil || !changesImmutableField(err) {
+		return text
+	}
+	if holdsData(t.Ref) {
+		return text + ". Restore the previous value, because deleting the object would delete data"
+	}
+	command := "kubectl"
+	if t.Ref.Namespace != "" {
+		command += " --namespace " + t.Ref.Namespace
+	}
+	return text + ". Restore the previous value, rename the object, or delete it first: " +
+		kube.OneLine(command+" delete "+strings.ToLower(kindName(t.Ref))+" "+t.Ref.Name)
+}
+
+// maxProblems is the number of failures that a message quotes before it counts the rest.
+const maxProblems = 3
+
+// summarize joins the messages that are not empty.
+func summarize(problems []string) string {
+	problems = slices.DeleteFunc(slices.Clone(problems), func(p string) bool { return p == "" })
+	if more := len(problems) - maxProblems; more > 0 {
+		problems = append(problems[:maxProblems], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(problems, "; ")
+}
+
+// deadWebhooks remembers the kinds and namespaces for which a webhook did not respond. Each such request can take 10
+// seconds, so a pass over an entry does not repeat it for similar objects. It is safe for concurrent use.
+type deadWebhooks struct{ failures sync.Map }
+
+// try runs a request for an object, unless a webhook failed for a similar one.
+func (d *deadWebhooks) try(r kube.Ref, request func() error) error {
+	r.Name = ""
+	if earlier, failed := d.failures.Load(r); failed {
+		return earlier.(error)
+	}
+	err := request()
+	if refused := kube.RefusalOf(err); refused != nil && refused.Unreachable {
+		d.failures.Store(r, err)
+	}
+	return err
+}

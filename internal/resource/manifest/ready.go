@@ -1,0 +1,116 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+// checkTime limits one check of an entry's workloads.
+const checkTime = 20 * time.Second
+
+// Ready checks that the workloads, Jobs and CustomResourceDefinitions of an entry are ready.
+type Ready struct {
+	API     kubeapi.API `json:"api"`
+	Entry   string      `json:"entry"`
+	Objects []kube.Ref  `json:"objects"`
+	// Wait is the time that the objects may take.
+	Wait time.Duration `json:"-"`
+}
+
+// Probes returns the probe of an entry. An entry has none if it has nothing to wait for, or if it hands its objects
+// over, after which their state is no longer its concern.
+func (e Entry) Probes() []resource.Probe {
+	objects := slices.DeleteFunc(refsOf(e.Objects), notAwaited)
+	if e.CreateOnce || len(objects) == 0 {
+		return nil
+	}
+	return []resource.Probe{Ready{API: e.API, Entry: e.Name, Objects: objects, Wait: e.Wait}}
+}
+
+// ID is named after the entry.
+func (p Ready) ID() resource.ID { return resource.ID{Kind: "manifest-ready", Name: p.Entry} }
+
+// Follows returns the ID of the entry.
+func (p Ready) Follows() resource.ID { return Entry{Name: p.Entry}.ID() }
+
+// Takes returns the entry's timeout.
+func (p Ready) Takes() time.Duration { return p.Wait }
+
+// Check names an object that is not ready. A failed Job is an error.
+func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
+	limited, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	c, err := p.API.Open(limited, env)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	r, err := workload.CheckReady(limited, env, c, p.Objects)
+	switch {
+	case err != nil:
+		return kubeapi.RetryProbe(ctx, err)
+	case r.Failed:
+		return "", errors.New(r.Why + ". To run the Job again, delete it with kubectl")
+	}
+	return r.Why, nil
+}
+
+// Escalation gives advice, because Kubewright never restarts a user's workloads.
+func (p Ready) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: "Correct manifest " + p.Entry + ", or raise its timeout if it is only slow"}
+}
+
+// Report returns the state of each named entry as a []application.State. It reads the records, not the files.
+type Report struct {
+	API     kubeapi.API `json:"api"`
+	Entries []string    `json:"entries"`
+}
+
+// ID is the same for every report.
+func (Report) ID() resource.ID { return resource.ID{Kind: "manifests", Name: "cluster"} }
+
+// Look checks the entries concurrently.
+func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	c, err := r.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	states := make([]application.State, len(r.Entries))
+	return states, concurrently(len(states), func(i int) error {
+		states[i] = stateOf(ctx, env, c, r.Entries[i])
+		return nil
+	})
+}
+
+func stateOf(ctx context.Context, env *resource.Env, c *kube.Client, entry string) application.State {
+	state := func(p application.Phase, why string) application.State {
+		return application.State{Name: entry, Phase: p, Why: kube.OneLineOf(why, maxError)}
+	}
+	stored, err := readRecord(ctx, c, entry)
+	switch {
+	case err != nil:
+		return state(application.Unknown, err.Error())
+	case stored.Entry == "":
+		return state(application.NotApplied, "")
+	case !stored.Applied:
+		return state(application.Failed, cmp.Or(stored.Error, "the last apply is still running or was interrupted"))
+	}
+	ready, err := workload.CheckReady(ctx, env, c, stored.Objects)
+	switch {
+	case err != nil:
+		return state(application.Unknown, err.Error())
+	case ready.Why != "":
+		return state(application.NotReady, ready.Why)
+	}
+	return state(application.Ready, "")
+}
