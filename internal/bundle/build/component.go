@@ -87,6 +87,8 @@ type Command struct {
 type ImageRecipe struct {
 	Name string `json:"name"`
 	Tag  string `json:"tag"`
+	// Licence is set for an image of other software than the component's, such as a shell. Its version is then Tag.
+	Licence string `json:"licence"`
 	// Layers lists distribution layers in order. It may also name one of Programs to place that binary between them.
 	Layers     []string          `json:"layers"`
 	Programs   []string          `json:"programs"` // names of the component's programs
@@ -197,6 +199,17 @@ func (c Component) expand(s string) string {
 	return strings.NewReplacer("${version}", c.version.Version, "${number}", number, "${major}", parts[0], "${minor}",
 		parts[1],
 		"${commit}", c.version.commit(), "${date}", c.version.Date.UTC().Format("2006-01-02T15:04:05Z")).Replace(s)
+}
+
+// ForImage returns the component with the licence and version of the software in the named image.
+func (c Component) ForImage(name string) Component {
+	for _, i := range c.Images {
+		if i.Name == name && i.Licence != "" {
+			c.Licence, c.version.Version, c.version.Commit = i.Licence, i.Tag, ""
+			c.version.Source = "the version that " + c.name + " uses"
+		}
+	}
+	return c
 }
 
 // commands returns the program's command names, excluding its own name.

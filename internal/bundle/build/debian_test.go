@@ -84,6 +84,17 @@ func TestWholeLayerNeedsItsLibraries(t *testing.T) {
 	}
 }
 
+func TestLinkCommands(t *testing.T) {
+	entries := map[string]entry{"usr/bin/box": {mode: 0o755}}
+	err := linkCommands(entries, map[string][]string{"usr/bin/box": {"sh", "["}})
+	if err != nil || len(entries) != 3 || entries["usr/bin/sh"].link != "box" || entries["usr/bin/["].link != "box" {
+		t.Errorf("got %+v, %v", entries, err)
+	}
+	if err := linkCommands(entries, map[string][]string{"usr/sbin/box": {"sh"}}); err == nil {
+		t.Error("links to a missing binary were accepted")
+	}
+}
+
 func TestSysrootLinksStayInside(t *testing.T) {
 	dir := t.TempDir()
 	entries := map[string]entry{

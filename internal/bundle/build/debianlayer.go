@@ -51,6 +51,9 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := linkCommands(entries, r.Commands); err != nil {
+		return nil, nil, err
+	}
 	switch host, isHostImage := d.hostImage(name); {
 	case isHostImage:
 		entries, err = host.choose(entries)
@@ -65,6 +68,19 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 		err = checkLibraries(entries)
 	}
 	return entries, packages, err
+}
+
+// linkCommands adds the symlinks of LayerRecipe.Commands to entries.
+func linkCommands(entries map[string]entry, commands map[string][]string) error {
+	for binary, names := range commands {
+		if _, found := entries[binary]; !found {
+			return fmt.Errorf("the packages do not contain %s, which is listed under \"commands\"", binary)
+		}
+		for _, name := range names {
+			entries[path.Join(path.Dir(binary), name)] = entry{link: path.Base(binary)}
+		}
+	}
+	return nil
 }
 
 // contributors returns the packages that provide a file in entries.

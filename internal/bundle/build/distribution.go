@@ -35,6 +35,8 @@ type LayerRecipe struct {
 	// Files lists path.Match patterns. If it is not empty, the layer contains only the matching files and their shared
 	// libraries.
 	Files []string `json:"files"`
+	// Commands maps the path of a multi-call binary to the names of the symlinks to create next to it.
+	Commands map[string][]string `json:"commands"`
 }
 
 // layerNames returns the names of the distribution's image layers, followed by those of its host images' layers.

@@ -25,6 +25,9 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 	layers map[string]osLayer) (v1.Descriptor, error) {
 	name := i.Name + ":" + c.expand(i.Tag)
 	created := v1.Time{Time: c.version.Date.UTC()}
+	if i.Licence != "" {
+		c, built = c.ForImage(i.Name), record{Source: "packages of the distribution"}
+	}
 	about := c.annotations(built)
 	about[bundle.TitleAnnotation] = i.Name[strings.LastIndex(i.Name, "/")+1:]
 	if len(i.Layers) > 0 {
@@ -32,8 +35,11 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 	}
 	about[bundle.AboutAnnotation] = fmt.Sprintf("Built by Kubewright from upstream's module %s, not by upstream",
 		about[bundle.SourceAnnotation])
-	if c.pin.own {
+	switch {
+	case c.pin.own:
 		about[bundle.AboutAnnotation] = "Kubewright's own, built from " + about[bundle.SourceAnnotation]
+	case i.Licence != "":
+		about[bundle.AboutAnnotation] = "Built by Kubewright from packages of the distribution, not by upstream"
 	}
 
 	var adds []mutate.Addendum
