@@ -17,7 +17,7 @@ DEMO_PACKAGES = curl
 BENCH_PACKAGES = ansible-core skopeo
 
 # The directories in distro that contain our own Go code.
-OWN_MODULES = calico etcd/diskpriority
+OWN_MODULES = calico etcd/diskpriority traefik/httpauth
 
 # The versions of Kubernetes that the tests use, one patch apart. test/long.yaml names the older minor versions.
 VERSIONS = v1.37.1 v1.37.3

@@ -86,3 +86,28 @@ registry:
   - url: https://github.com/distribution/distribution/releases/download/${version}/registry_${number}_linux_${arch}.tar.gz
     checksum: ${file}.sha256
     binaries: [registry]
+helm:
+  files:
+  # Its scripts/get-helm-4. A maintainer signs the archive, and attaches the signature to the release on GitHub.
+  - url: https://get.helm.sh/helm-${version}-linux-${arch}.tar.gz
+    checksum: ${file}.sha256sum
+    openpgp: true
+    keyring: helm
+    signatures: https://github.com/helm/helm/releases/download/${version}/
+    binaries: ["linux-${arch}/helm"]
+local-storage:
+  images:
+  # Its .github/workflows/build.yml, which signs nothing.
+  - name: docker.io/rancher/local-path-provisioner:${version}
+  - name: docker.io/library/busybox:1.37.0-glibc
+metallb:
+  images:
+  # Its .github/workflows/publish.yaml.
+  - name: quay.io/metallb/controller:${version}
+    cosign: &metallb
+      identity: https://github.com/metallb/metallb/.github/workflows/publish.yaml@refs/tags/${version}
+      issuer: https://token.actions.githubusercontent.com
+  - name: quay.io/metallb/speaker:${version}
+    cosign: *metallb
+traefik:
+  images: [{name: "docker.io/library/traefik:${version}"}]

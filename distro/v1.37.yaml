@@ -81,3 +81,21 @@ optional:
     commit: 5dd0877c91adb0d2b253f8009d12bb6531ca0104
     distributions: [debian-12-cri-o]
     source: a version that builds from its Go module; it has the CRI of Kubernetes 1.33
+  helm:
+    version: v4.3.2
+    date: 2026-11-13T04:03:20Z
+    source: the newest patch of Helm 4.3
+  local-storage:
+    version: v0.0.37
+    date: 2026-08-05T02:51:08Z
+    distributions: [debian-13-busybox]
+    source: the release of local-path-provisioner that Kubewright's manifests are written for
+  metallb:
+    version: v0.16.1
+    date: 2026-05-27T20:49:41Z
+    source: the release that Kubewright's manifests and CRDs are written for
+  traefik:
+    version: v3.7.13
+    date: 2026-09-04T12:33:51Z
+    distributions: [debian-13-busybox]
+    source: the release that Kubewright's manifests are written for; it supports Gateway API v1.6

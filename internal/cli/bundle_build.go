@@ -37,8 +37,8 @@ their versions and record their flags.
 
 Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
-Optional components (calico, cri-o, docker and registry) are added with --with. Later builds of the same Kubernetes
-version keep them until you pass --without.`,
+Optional components (calico, cri-o, docker, helm, local-storage, metallb, registry and traefik) are added with --with.
+Later builds of the same Kubernetes version keep them until you pass --without.`,
 		Example: `  kubewright bundle build
   kubewright bundle build --file cluster.yaml
   kubewright bundle build --kubernetes v1.36.4
@@ -78,7 +78,8 @@ version keep them until you pass --without.`,
 	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH, "platform of the nodes")
 	p.StringVar(&o.Distro, "distro", defaultDistro(),
 		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
-	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
+	p.StringSliceVar(&o.With, "with", nil,
+		"optional `components` to add: calico, cri-o, docker, helm, local-storage, metallb, registry, traefik")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.StringArrayVar(&downloads.Mirrors, "mirror", nil,
 		"mirror for Debian packages, as `debian=URL`; bypasses apt")

@@ -22,8 +22,8 @@ func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
 signatures, and reports what was verified for each part. It does not need Go or a compiler. An interrupted pull
 resumes.
 
-It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io, ghcr.io and, for Calico, docker.io. It
-honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io and ghcr.io. Optional components also come
+from docker.io, quay.io and get.helm.sh. It honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 
 Host images are assembled from Debian packages. apt downloads them if it has Debian sources. Otherwise, or with
 --mirror debian=URL, they are downloaded without apt and verified against Debian's keyring. The package
@@ -78,12 +78,14 @@ components.`,
 	// Unlike in "bundle build", --distro does not default to the source checkout: the current directory must not decide
 	// whose signatures are trusted.
 	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")
-	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, registry")
+	p.StringSliceVar(&o.With, "with", nil,
+		"optional `components` to add: calico, helm, local-storage, metallb, registry, traefik")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.StringArrayVar(&o.Mirrors, "mirror", nil, "mirror for an origin, as `ORIGIN=URL`; repeat for each origin")
 	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
 	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` to use instead of the built-in one")
-	p.StringVar(&o.Keyring, "keyring", "", "`file` with runc's OpenPGP keys to use instead of the built-in ones")
+	p.StringVar(&o.Keyring, "keyring", "",
+		"`file` with the OpenPGP keys of runc and Helm to use instead of the built-in ones")
 	p.StringVar(&o.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
 	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")

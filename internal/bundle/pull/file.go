@@ -25,6 +25,9 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	if err != nil {
 		return "", verificationError(beside+f.Checksum, err)
 	}
+	if f.Signatures != "" {
+		beside = p.mirrors.file(f.Signatures)
+	}
 	var signatures [][]byte
 	for _, s := range f.signatures() {
 		b, err := c.document(ctx, beside+s, "*/*")
@@ -51,7 +54,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	return verified, p.extractAll(ctx, f.URL, []v1.Descriptor{{Digest: digest}}, f.Binaries, dir)
 }
 
-// signatures returns the names of the signature files that are published next to f.
+// signatures returns the names of the signature files of f.
 func (f file) signatures() []string {
 	switch name := path.Base(f.URL); {
 	case f.Cosign != nil:

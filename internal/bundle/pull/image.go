@@ -47,7 +47,7 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 		}
 	}
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
-		Annotations: c.About(name+"@"+top.digest.String(), verified)}
+		Annotations: c.ForImage(name).About(name+"@"+top.digest.String(), verified)}
 	d.Annotations[bundle.RefNameAnnotation] = i.Name
 	d.Annotations[bundle.LicencesAnnotation] += " AND LicenseRef-those-of-its-base-image"
 	if d.Digest, d.Size, err = p.store.Put(bytes.NewReader(content)); err != nil {

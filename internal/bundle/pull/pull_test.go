@@ -114,7 +114,7 @@ func runPull(t *testing.T, s *bundle.Store, o Options, wantError string) *Result
 func TestLikeBuilt(t *testing.T) {
 	for _, r := range releases(t) {
 		_, o := serve(t, r)
-		o.With = []string{"calico", "registry"}
+		o.With = []string{"calico", "helm", "local-storage", "metallb", "registry", "traefik"}
 		store := newStore(t)
 		b := runPull(t, store, o, "").Bundle
 		a, err := build.NewAssembly(t.Context(), store, o.Options)
@@ -200,7 +200,7 @@ func otherArch() string {
 func TestOtherPlatform(t *testing.T) {
 	arch := otherArch()
 	u, o := serveFor(t, releases(t)[0], arch)
-	o.With = []string{"calico", "registry"}
+	o.With = []string{"calico", "helm", "local-storage", "metallb", "registry", "traefik"}
 	store, root := newStore(t), t.TempDir()
 	b := runPull(t, store, o, "").Bundle
 	if s, _ := b.Settings("kubernetes"); b.Platform != "linux/"+arch || s != nil {

@@ -1,6 +1,7 @@
 package pull
 
 import (
+	"cmp"
 	"encoding/json"
 	"path"
 	"slices"
@@ -39,8 +40,11 @@ type file struct {
 	// Attestation, in the same directory.
 	Provenance  *signature.Signer `json:"provenance"`
 	Attestation string            `json:"attestation"`
-	// OpenPGP is true if FILE.asc must be signed by a key in the keyring.
-	OpenPGP bool `json:"openpgp"`
+	// OpenPGP is true if FILE.asc must be signed by a key in the built-in keyring that Keyring names.
+	OpenPGP bool   `json:"openpgp"`
+	Keyring string `json:"keyring"` // "runc" by default
+	// Signatures is the URL of the directory with the signature files, if they are not next to the download.
+	Signatures string `json:"signatures"`
 
 	plain bool // the download is a single binary, not an archive
 }
@@ -70,6 +74,9 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 		if !strings.HasPrefix(f.URL, "https://") || f.Checksum == "" || len(f.Binaries) == 0 {
 			return s, build.Invalid("%s: %s: expected an https URL, checksum and binaries", sourcesFile, c.Name())
 		}
+		if f.Keyring = cmp.Or(f.Keyring, "runc"); builtInKeyrings()[f.Keyring] == "" {
+			return s, build.Invalid("%s: %s: unknown keyring %q", sourcesFile, c.Name(), f.Keyring)
+		}
 		f.Checksum = strings.ReplaceAll(f.Checksum, "${file}", path.Base(f.URL))
 		if f.plain = strings.Contains(f.URL, "${binary}"); !f.plain {
 			files = append(files, f)
@@ -96,7 +103,7 @@ func origins(sources map[string]source) []string {
 	var list []string
 	for _, s := range sources {
 		for _, f := range s.Files {
-			list = append(list, f.URL)
+			list = append(list, f.URL, cmp.Or(f.Signatures, f.URL))
 		}
 		for _, i := range s.Images {
 			list = append(list, i.Name)

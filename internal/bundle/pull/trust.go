@@ -15,11 +15,17 @@ import (
 
 // trust holds the trust anchors for verifying servers and signatures.
 type trust struct {
-	cas     *x509.CertPool // nil for the system CAs
-	root    *signature.Root
-	keyring *signature.Keyring
+	cas      *x509.CertPool // nil for the system CAs
+	root     *signature.Root
+	keyrings map[string]*signature.Keyring // by the names of builtInKeyrings
 	// Suffixes for the verification summary, set if the user replaced the built-in trusted root or keyring.
 	rootNote, keyringNote string
+}
+
+// builtInKeyrings returns the OpenPGP keys of each project that signs with them. A project's keys are trusted only for
+// its own files.
+func builtInKeyrings() map[string]string {
+	return map[string]string{"runc": signature.RuncKeyring, "helm": signature.HelmKeyring}
 }
 
 func readTrust(o Options) (t trust, err error) {
@@ -27,9 +33,11 @@ func readTrust(o Options) (t trust, err error) {
 		signature.ParseRoot); err != nil {
 		return t, err
 	}
-	if t.keyring, err = parseFileOrDefault("--keyring", o.Keyring, signature.RuncKeyring,
-		signature.ParseKeyring); err != nil {
-		return t, err
+	t.keyrings = map[string]*signature.Keyring{}
+	for name, keys := range builtInKeyrings() {
+		if t.keyrings[name], err = parseFileOrDefault("--keyring", o.Keyring, keys, signature.ParseKeyring); err != nil {
+			return t, err
+		}
 	}
 	if o.TrustedRoot != "" {
 		t.rootNote = ", against --trusted-root"
@@ -87,7 +95,7 @@ func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]by
 		}
 		return t.logged("checksum, and build provenance", f.Provenance), err
 	case f.OpenPGP:
-		key, err := t.keyring.Verify(content, signatures[0])
+		key, err := t.keyrings[f.Keyring].Verify(content, signatures[0])
 		return "checksum, and OpenPGP signature by " + key + t.keyringNote, err
 	}
 	return "no signature, only a checksum from the same server", nil

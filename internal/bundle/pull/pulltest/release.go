@@ -55,7 +55,7 @@ func workflow(repository, tag string) string {
 	return "https://github.com/" + repository + "/.github/workflows/release.yml@refs/tags/" + tag
 }
 
-// addFiles adds the release files of dl.k8s.io and GitHub, and returns the runc keyring.
+// addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh, and returns the keyring for runc and Helm.
 func (u *Upstream) addFiles(r Release) []byte {
 	arch, c := r.Arch, u.content
 	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
@@ -102,6 +102,14 @@ func (u *Upstream) addFiles(r Release) []byte {
 	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(f))
 	check(w.Close())
 	c[f+".asc"], c[path.Dir(f)+"/runc.sha256sum"] = signature.Bytes(), sums.Bytes()
+
+	if v = r.Versions["helm"]; v != "" {
+		f = "/get.helm.sh/helm-" + v + "-linux-" + arch + ".tar.gz"
+		c[f] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
+		var signature bytes.Buffer
+		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
+		c[f+".sha256sum"], c[assets("helm/helm", v)+path.Base(f)+".asc"] = sum(f), signature.Bytes()
+	}
 	return Keyring(key)
 }
 
@@ -121,13 +129,18 @@ func (u *Upstream) addImages(r Release) {
 			k8s + "kube-proxy"},
 		"etcd": {k8s + "etcd"}, "coredns": {k8s + "coredns/coredns"}, "pause": {k8s + "pause"},
 		"metrics-server": {k8s + "metrics-server/metrics-server"}, "flannel": {"ghcr.io/flannel-io/flannel"},
-		"calico": {calico + "node", calico + "cni", calico + "kube-controllers", calico + "typha"},
+		"calico":        {calico + "node", calico + "cni", calico + "kube-controllers", calico + "typha"},
+		"local-storage": {"docker.io/rancher/local-path-provisioner"}, "traefik": {"docker.io/library/traefik"},
+		"metallb": {"quay.io/metallb/controller", "quay.io/metallb/speaker"},
 	} {
 		for _, name := range names {
 			if tag := r.Versions[component]; tag != "" {
 				u.addImage(r, repository{u.content, name}, tag)
 			}
 		}
+	}
+	if r.Versions["local-storage"] != "" {
+		u.addImage(r, repository{u.content, "docker.io/library/busybox"}, "1.37.0-glibc")
 	}
 }
 
@@ -175,18 +188,23 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		other("unknown", "unknown")}}
 	subject := r.manifest(t[3], index, tag)
 	sum, empty := hexSum(canonicalJSON(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))
+	signedBy := func(identities ...string) {
+		var signatures []object
+		for _, by := range identities {
+			payload, annotations := u.Image(by, r.name, "sha256:"+sum)
+			d := r.put("blobs", "application/vnd.dev.cosign.simplesigning.v1+json", payload)
+			d["annotations"], signatures = annotations, append(signatures, d)
+		}
+		r.manifest(types.OCIManifestSchema1, object{"config": empty, "layers": signatures}, "sha256-"+sum+".sig")
+	}
 	switch origin {
 	case "ghcr.io":
 		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,
 			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), canonicalJSON(index)))}})
 		r.manifest(t[3], object{"manifests": []object{d}}, "sha256-"+sum)
 	case "registry.k8s.io": // upstream signs in a staging registry first
-		var signatures []object
-		for _, by := range []string{Staging, Promoter} {
-			payload, annotations := u.Image(by, r.name, "sha256:"+sum)
-			d := r.put("blobs", "application/vnd.dev.cosign.simplesigning.v1+json", payload)
-			d["annotations"], signatures = annotations, append(signatures, d)
-		}
-		r.manifest(types.OCIManifestSchema1, object{"config": empty, "layers": signatures}, "sha256-"+sum+".sig")
+		signedBy(Staging, Promoter)
+	case "quay.io":
+		signedBy("https://github.com/metallb/metallb/.github/workflows/publish.yaml@refs/tags/" + tag)
 	}
 }

@@ -79,7 +79,8 @@ func New(t testing.TB, r Release) *Upstream {
 
 // Mirrors returns --mirror values that point every origin at the server with the given URL.
 func Mirrors(url string) (list []string) {
-	for _, origin := range []string{"dl.k8s.io", "github.com", "registry.k8s.io", "ghcr.io", "docker.io"} {
+	for _, origin := range []string{"dl.k8s.io", "github.com", "registry.k8s.io", "ghcr.io", "docker.io", "quay.io",
+		"get.helm.sh"} {
 		list = append(list, origin+"="+url+"/"+origin)
 	}
 	return list
@@ -92,7 +93,7 @@ func (u *Upstream) Set(c Change) {
 	u.change = c
 }
 
-var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker)\.io/.*)/(manifests|blobs|referrers)/`)
+var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker|quay)\.io/.*)/(manifests|blobs|referrers)/`)
 
 func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 	switch m := withToken.FindStringSubmatch(r.URL.Path); {

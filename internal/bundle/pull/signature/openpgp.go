@@ -22,6 +22,11 @@ import (
 //go:embed runc.keyring
 var RuncKeyring string
 
+// HelmKeyring contains the keys of the Helm maintainers, from the file KEYS of helm.sh/helm/v4 v4.3.2.
+//
+//go:embed helm.keyring
+var HelmKeyring string
+
 // ErrKeyExpired reports that the keyring's copy of the signing key had expired when the signature was made.
 var ErrKeyExpired = errors.New("the signing key had expired")
 
@@ -48,7 +53,7 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 	switch expired := errors.Is(err, pgperrors.ErrKeyExpired); {
 	case expired && !k.validFor(made):
 		return "", fmt.Errorf("%w by %s, the date of the signature. If its owner has extended it, run \"gpg "+
-			"--recv-keys %X && gpg --armor --export %[3]X > runc.keyring\", and pull with --keyring runc.keyring",
+			"--recv-keys %X && gpg --armor --export %[3]X > keys.asc\", and pull with --keyring keys.asc",
 			ErrKeyExpired, made.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
 	case !expired && err != nil:
 		return "", fmt.Errorf("its signature does not verify against the keyring (specify another with --keyring): %w",

@@ -155,6 +155,10 @@ func TestOpenPGP(t *testing.T) {
 	if checkError(t, err, ""); len(runc.keys) < 3 {
 		t.Errorf("runc has %d keys", len(runc.keys))
 	}
+	helm, err := ParseKeyring(HelmKeyring)
+	if checkError(t, err, ""); len(helm.keys) < 10 {
+		t.Errorf("Helm has %d keys", len(helm.keys))
+	}
 	made := time.Now().AddDate(-1, 0, 0)
 	config := &packet.Config{Algorithm: packet.PubKeyAlgoEdDSA, KeyLifetimeSecs: 3600,
 		Time: func() time.Time { return made }}
