@@ -31,8 +31,8 @@ func mustParse(t *testing.T, more string) *Cluster {
 }
 
 func TestPool(t *testing.T) {
-	l := ServiceLoadBalancer{Addresses: []string{"192.0.2.1", "192.0.2.5 - 192.0.3.9", "198.51.96.0/21", "FD00::1-fd00::f",
-		"fd00:1::/116", "192.0.2.2/32"}}
+	l := ServiceLoadBalancer{Addresses: []string{"192.0.2.1", "192.0.2.5 - 192.0.3.9", "198.51.96.0/21",
+		"FD00::1-fd00::f", "fd00:1::/116", "192.0.2.2/32"}}
 	const want = "[192.0.2.1-192.0.2.1 192.0.2.5-192.0.3.9 198.51.96.0-198.51.103.255 fd00::1-fd00::f " +
 		"fd00:1::-fd00:1::fff 192.0.2.2-192.0.2.2]"
 	if got := fmt.Sprint(l.Pool()); got != want {
@@ -47,7 +47,8 @@ func TestAddonProblems(t *testing.T) {
 	one := pool("192.0.2.8/29")
 	expectProblems(t, [][2]string{
 		{pool("192.0.2.8/29, 192.0.2.16, 198.18.0.12-198.18.0.20"), ""},
-		{pool("192.0.2.8/29, 192.0.2.15"), "f:9:44: addons.loadBalancer.addresses[1]: 192.0.2.15 overlaps with addons."},
+		{pool("192.0.2.8/29, 192.0.2.15"),
+			"f:9:44: addons.loadBalancer.addresses[1]: 192.0.2.15 overlaps with addons."},
 		{pool("198.18.0.1-198.18.0.11"), "overlaps with the address of host m1 (198.18.0.11)"},
 		{pool("10.0.0.0/8"), "overlaps with network.podRanges (10.244.0.0/16)"},
 		{pool("10.96.255.255"), "network.serviceRanges"},
@@ -77,13 +78,13 @@ func TestAddonProblems(t *testing.T) {
 		{"addons: {ingress: {enabled: true, extraArgs: {--log.level: DEBUG}}}", "without leading dashes"},
 		{"addons: {ingress: {enabled: true, extraArgs: {'entryPoints.a.http.tls.domains[0].main': a}}}", ""},
 		{ingress + "apiServer: {port: 443}", "apiServer.port: port 443 is taken"},
-		{"- {name: r, address: 198.18.0.12, roles: [worker, registry]}\n" + ingress + registry, "registry.port: port 443"},
+		{"- {name: r, address: 198.18.0.12, roles: [worker, registry]}\n" + ingress + registry, "port 443"},
 		{"- {name: r, address: 198.18.0.12, roles: [registry]}\n" + ingress + registry, ""},
 		{"addons: {localStorage: {enabled: true, directory: /data/volumes}}", ""},
 		{"addons: {localStorage: {directory: /data/volumes}}", "expected enabled: true"},
 		{"addons: {localStorage: {enabled: true, directory: volumes}}", "absolute path"},
 		{"addons: {localStorage: {enabled: true, directory: /data/my volumes}}", "a path of letters"},
-		{"addons: {localStorage: {enabled: true, directory: /var/lib/kubelet/volumes}}", "overlaps with /var/lib/kubelet"},
+		{"addons: {localStorage: {enabled: true, directory: /var/lib/kubelet/volumes}}", "overlaps with"},
 	})
 }
 

@@ -16,14 +16,16 @@ func TestApplicationProblems(t *testing.T) {
 		{"manifests: [{path: a}]", "manifests[0].name: it is missing"},
 		{"manifests: [{name: My App, path: a}]", "a DNS label"},
 		{"manifests: [{name: a, path: 'https://u:tiger@example.com/a.yaml'}]", "is a URL; download it first"},
-		{"manifests: [{name: c, path: a}]\n" + chart("chart: c"), "f:9:17: charts[0].name: c is already the name of manif"},
+		{"manifests: [{name: c, path: a}]\n" + chart("chart: c"),
+			"f:9:17: charts[0].name: c is already the name of manif"},
 		{"manifests: [" + strings.Repeat("{},", 201) + "]", "at most 200"},
 		{manifest("namespace: A"), "a DNS label"},
 		{manifest("timeout: 300"), "a duration from 1s to 2h"},
 		{manifest("timeout: 0s"), "a duration from 1s to 2h"},
 		{manifest("after: [ingress]"), `no manifest or chart "ingress"`},
 		{manifest("after: [a]"), "cycle: a after a"},
-		{manifest("after: [c]") + chart("chart: c, after: [a]"), "charts[0].after[0]: the order is a cycle: a after c after a"},
+		{manifest("after: [c]") + chart("chart: c, after: [a]"),
+			"charts[0].after[0]: the order is a cycle: a after c after a"},
 		{manifest("after: [c, c]") + chart("chart: c"), "given twice"},
 		{"manifests: [{name: a, path: a, after: [b, c]}, {name: b, path: b, after: [c]}]\n" + chart("chart: c"), ""},
 		{manifest("images: [nginx, 'localhost:5000/a/b_c:v1', 'a/b@sha256:" + strings.Repeat("0", 64) + "']"), ""},
@@ -44,7 +46,8 @@ func TestApplicationProblems(t *testing.T) {
 		{chart("chart: 'oci://127.0.0.1:5000/x/c', version: 1.2.3"), ""},
 		{chart("chart: 'oci://r.example/x/c:1.2.3', version: 1.2.3"), "with the tag in version"},
 		{chart("chart: c, values: [a]"), "expected a map"},
-		{"charts:\n- name: c\n  chart: c\n  values:\n    a: 1\n    b: !tiger x", "f:13:1: charts[0].values: the value has"},
+		{"charts:\n- name: c\n  chart: c\n  values:\n    a: 1\n    b: !tiger x",
+			"f:13:1: charts[0].values: the value has"},
 	})
 }
 

@@ -41,7 +41,8 @@ func (v *validation) checkLocalStorage(c *Cluster) {
 	v.matches(field, s.Directory, plainPath, "a path of letters, digits, and _ . -")
 	for _, other := range append(c.directoriesOfReset(), c.Registry.DataDir) {
 		if other != "" && (within(s.Directory, other) || within(other, s.Directory)) {
-			v.reject(field, "a dedicated directory", "%s overlaps with %s, which Kubewright manages", s.Directory, other)
+			v.reject(field, "a dedicated directory", "%s overlaps with %s, which Kubewright manages",
+				s.Directory, other)
 			return
 		}
 	}

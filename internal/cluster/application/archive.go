@@ -50,8 +50,8 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 	}
 	for _, d := range chart.Dependencies {
 		if !slices.Contains(present, d.Name) {
-			return ChartInfo{}, fmt.Errorf(`the dependency %.100q is missing from charts/; run "helm dependency build" `+
-				"in the chart's directory, and check that .helmignore does not exclude the result", d.Name)
+			return ChartInfo{}, fmt.Errorf("the dependency %.100q is missing from charts/; "+
+				`run "helm dependency build" in the chart's directory, and check .helmignore`, d.Name)
 		}
 	}
 	return ChartInfo{chart.Name, chart.Version}, nil

@@ -56,14 +56,16 @@ func TestPack(t *testing.T) {
 		"real/files/top": "-> ../templates/a.yaml", "real/files/a.md": "", "real/a.md": "", "real/outside": "-> ..",
 		"real/.git/HEAD": ""}
 	archive := packed(t, files.write(t))
-	if got, want := namesIn(t, archive), ".helmignore Chart.yaml a.md files/ci files/top templates/a.yaml"; got != want {
+	const want = ".helmignore Chart.yaml a.md files/ci files/top templates/a.yaml"
+	if got := namesIn(t, archive); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3"}) {
 		t.Errorf("got %v, %v", info, err)
 	}
 	elsewhere, old := files.write(t), time.Unix(1e9, 0)
-	if err := errors.Join(os.Chtimes(elsewhere("real/a.md"), old, old), os.Chmod(elsewhere("real/a.md"), 0o700)); err != nil {
+	changed := elsewhere("real/a.md")
+	if err := errors.Join(os.Chtimes(changed, old, old), os.Chmod(changed, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(archive, packed(t, elsewhere)) {
@@ -84,16 +86,20 @@ func TestChartErrors(t *testing.T) {
 		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": archive, "shop/charts/_old.tgz": ""}, "<nil>"},
 		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x/Chart.yaml": "name: db\nversion: 1"}, "<nil>"},
 		{tree{"shop/Chart.yaml": needsDB}, `shop: the dependency "db" is missing from charts/; run "helm dependency`},
-		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": archive, "shop/.helmignore": "*.tgz"}, "shop: the depend"},
-		{tree{"shop/Chart.yaml": shopChart, "shop/requirements.yaml": "dependencies: [{name: db}]"}, "shop: the depend"},
+		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": archive, "shop/.helmignore": "*.tgz"},
+			"shop: the dependency"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/requirements.yaml": "dependencies: [{name: db}]"},
+			"shop: the dependency"},
 		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": "<html>"}, "shop: charts/x.tgz: not a chart archive"},
 		{nil, "shop: no such file or directory"},
 		{tree{"shop/a.yaml": ""}, "shop: the directory has no Chart.yaml"},
 		{tree{"shop/Chart.yaml": "name: shop"}, "shop: Chart.yaml needs a name and a version"},
 		{tree{"shop/Chart.yaml": "a: 1\nb: c: d"}, "shop: Chart.yaml is invalid"},
-		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "*.yaml"}, "shop: not a Helm chart: it has no Chart.yaml"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "*.yaml"},
+			"shop: not a Helm chart: it has no Chart.yaml"},
 		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "a\n**/b"}, "shop/.helmignore:2: invalid pattern"},
-		{tree{"shop/Chart.yaml": shopChart, "shop/key": "-> ../key", "key": ""}, "shop/key: the symbolic link leads out"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/key": "-> ../key", "key": ""},
+			"shop/key: the symbolic link leads out"},
 		{tree{"shop/Chart.yaml": shopChart, "shop/up": "-> .."}, "shop/up: the symbolic link leads out"},
 		{tree{"shop": "<html>"}, "shop: not a chart archive"},
 		{tree{"shop": archive[:len(archive)-4]}, "shop: cannot read the archive"},

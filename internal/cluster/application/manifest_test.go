@@ -38,7 +38,8 @@ func (files tree) write(t *testing.T) func(string) string {
 }
 
 func webManifest() *v1alpha1.Cluster {
-	return &v1alpha1.Cluster{Manifests: []v1alpha1.Manifest{{Name: "web", Path: "web", Namespace: "shop", Timeout: "2m"}}}
+	return &v1alpha1.Cluster{Manifests: []v1alpha1.Manifest{
+		{Name: "web", Path: "web", Namespace: "shop", Timeout: "2m"}}}
 }
 
 func secret(name string) string {
@@ -115,7 +116,8 @@ func TestManifestErrors(t *testing.T) {
 		{tree{"web": many.String()}, "web:5001: the manifest has more than 5000 objects"},
 	} {
 		m := Load(webManifest(), c.files.write(t)).Manifests[0]
-		if got := fmt.Sprint(m.Err); !strings.HasPrefix(got, c.want) || strings.Contains(got, "tiger") || m.Objects != nil {
+		got := fmt.Sprint(m.Err)
+		if !strings.HasPrefix(got, c.want) || strings.Contains(got, "tiger") || m.Objects != nil {
 			t.Errorf("got %d objects and %s, want %s", len(m.Objects), got, c.want)
 		}
 	}

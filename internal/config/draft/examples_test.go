@@ -41,7 +41,8 @@ func TestCompleteKeepsChartValues(t *testing.T) {
 	if text, err = Complete(before); err != nil {
 		t.Fatal(err)
 	}
-	if after, err := v1alpha1.Parse("printed", []byte(text)); err != nil || !reflect.DeepEqual(before.Charts, after.Charts) {
+	after, err := v1alpha1.Parse("printed", []byte(text))
+	if err != nil || !reflect.DeepEqual(before.Charts, after.Charts) {
 		t.Errorf("%v\n%s", err, text)
 	}
 }
