@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -44,6 +43,11 @@ type progress struct {
 	announced plan.Announcement
 	result    run.Result
 	changed   map[string]bool
+	// ran is true once a round of the operation has run.
+	ran bool
+	// applications is the part of the first plan that concerns manifests and charts. It is nil if the operation does not
+	// apply them.
+	applications *plan.Plan
 }
 
 // Run plans and runs an operation, and those that follow it, until they are finished. It returns the last snapshot. If
@@ -52,7 +56,7 @@ func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
 	var at progress
 	var failures []error
 	for op != nil {
-		err := l.finish(ctx, op, &at)
+		err := l.finishApplications(ctx, op, &at, l.finish(ctx, op, &at))
 		r := at.latest.Round
 		if failure, ok := errors.AsType[roundError](err); ok {
 			if err = r.explain(failure.error); r.KeepGoing {
@@ -85,9 +89,10 @@ func (r Round) explain(err error) error {
 	return r.Explain(err)
 }
 
-// finish plans and runs the rounds of one operation.
+// finish plans and runs the rounds of one operation, without its application steps.
 func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 	at.agreed, at.result, at.changed = nil, run.Result{}, map[string]bool{}
+	at.ran, at.applications = false, nil
 	for round := 1; round <= maxRounds; round++ {
 		if at.stale {
 			if err := l.Target.Refresh(ctx); err != nil {
@@ -101,6 +106,9 @@ func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 			if err := l.next(ctx, op, at); err != nil {
 				return err
 			}
+		}
+		if round == 1 {
+			l.previewApplications(ctx, at)
 		}
 		if err := l.plan(ctx, at); err != nil {
 			return err
@@ -126,14 +134,15 @@ func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 func (l Loop) admit(at *progress) error {
 	p := at.latest.plan
 	if !at.confirmed && l.Confirm != nil {
-		if err := l.Confirm(p); err != nil {
+		if err := l.Confirm(at.shown()); err != nil {
 			return err
 		}
 	}
 	at.confirmed = true
 	if at.agreed == nil {
-		at.agreed, at.announced = map[string]bool{}, p.Announcement()
-		for _, q := range p.Overridden() {
+		shown := at.shown()
+		at.agreed, at.announced = map[string]bool{}, shown.Announcement()
+		for _, q := range shown.Overridden() {
 			at.agreed[q.Loss] = true
 		}
 	}
@@ -158,7 +167,7 @@ func (l Loop) runPartial(ctx context.Context, at *progress) error {
 		l.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
 		l.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})
 	}
-	if err := l.runSteps(ctx, at); err != nil {
+	if err := l.runSteps(ctx, at, p); err != nil {
 		return err
 	}
 	for _, f := range slices.Concat(refused, at.result.Failed, at.result.Skipped) {
@@ -189,7 +198,7 @@ func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (fini
 		return true, l.nothingLeft(at)
 	}
 	l.event(event.Event{Kind: event.RoundStarted, Total: work})
-	if err := l.runSteps(ctx, at); err != nil {
+	if err := l.runSteps(ctx, at, p); err != nil {
 		return false, err
 	}
 	if at.result.Done == 0 || hasPermanentFailure(at.result) && !(c.Urgent && l.rotationAdvanced(ctx, op, at)) {
@@ -202,12 +211,12 @@ func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (fini
 	return false, nil
 }
 
-// runSteps runs the latest plan.
-func (l Loop) runSteps(ctx context.Context, at *progress) (err error) {
+// runSteps runs a plan.
+func (l Loop) runSteps(ctx context.Context, at *progress, p *plan.Plan) (err error) {
 	o := l.Steps
 	o.Host, o.Events, o.Interrupt, o.Broken = l.Target.Host, l.Events, ctx.Done(), at.result.Broken
-	at.stale = true
-	at.result, err = run.Run(context.WithoutCancel(ctx), at.latest.plan, o)
+	at.stale, at.ran = true, true
+	at.result, err = run.Run(context.WithoutCancel(ctx), p, o)
 	if err == nil && at.result.Interrupted {
 		return ErrInterrupted
 	}
@@ -251,9 +260,8 @@ func (l Loop) event(v event.Event) {
 // allow a disruption that was refused as unsafe.
 func hasPermanentFailure(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
-		_, lost := errors.AsType[*agent.LostError](f.Err)
 		_, forNow := errors.AsType[run.BlockedForNowError](f.Err)
-		return !lost && !forNow && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
+		return !isLost(f.Err) && !forNow && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
 			!errors.Is(f.Err, run.ErrUnsafe)
 	})
 }

@@ -57,6 +57,8 @@ type Complete struct {
 	Only string
 	// Urgent continues the run despite failed steps, as long as each round advances a key rotation.
 	Urgent bool
+	// SkipApplications leaves manifests and charts unchanged, as partial rounds always do.
+	SkipApplications bool
 }
 
 // Hooks holds the optional callbacks of a run.

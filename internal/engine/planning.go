@@ -16,6 +16,8 @@ import (
 type plannedRound struct {
 	Snapshot
 	Round
+	// held holds the application steps and findings, which Round and plan omit.
+	held heldBack
 	plan *plan.Plan
 	// canRollBack is true if an earlier healthy state is on record and can be applied.
 	canRollBack bool
@@ -27,10 +29,11 @@ func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 	if err := l.next(ctx, op, &at); err != nil {
 		return nil, err
 	}
+	l.previewApplications(ctx, &at)
 	if err := l.plan(ctx, &at); err != nil {
 		return nil, err
 	}
-	return at.latest.plan, nil
+	return at.shown(), nil
 }
 
 // next takes a snapshot, and asks the operation for its next round.
@@ -46,7 +49,8 @@ func (l Loop) next(ctx context.Context, op Operation, at *progress) (err error) 
 		return err
 	}
 	next.Failed = slices.Clip(at.failed)
-	next.Round, err = op.Next(next.Snapshot)
+	r, err := op.Next(next.Snapshot)
+	next.Round, next.held = holdBack(r)
 	return err
 }
 
@@ -88,7 +92,7 @@ func (l Loop) planComplete(ctx context.Context, in plan.Input, next *plannedRoun
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
 	var failed map[string]error
-	if in.Found, failed, err = l.compare(ctx, in.Steps, reachable, true); err != nil {
+	if in.Found, failed, err = l.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
 		return err
 	}
 	for host, err := range failed {
@@ -119,7 +123,7 @@ func (l Loop) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error
 			observed = append(observed, s.Host)
 		}
 	}
-	found, failed, err := l.compare(ctx, in.Steps, observed, false)
+	found, failed, err := l.compare(ctx, in.Steps, observed, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -144,18 +148,20 @@ func (l Loop) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error
 	return p, nil
 }
 
-// compare observes hosts and returns how each differs from its steps, or why it could not be observed. Resources that
-// no step mentions count as orphaned only if the steps are complete.
-func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string, complete bool) (
-	found map[string]plan.Difference, failed map[string]error, err error,
-) {
+// compare observes hosts and returns how each differs from its steps, or why it could not be observed. The orphans
+// function selects the resources to remove among those that no step mentions. If it is nil, none is removed.
+func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string,
+	orphans func(host string, unmentioned []resource.ID) []resource.ID,
+) (found map[string]plan.Difference, failed map[string]error, err error) {
 	found, failed = map[string]plan.Difference{}, map[string]error{}
 	byHost := stepsByHost(steps)
 	var comparison plan.Comparison
 	var mu sync.Mutex
 	err = l.Target.Observe(ctx, steps, hosts, func(host string, o plan.Observation, err error) {
-		if !complete {
+		if orphans == nil {
 			o.Removals = nil
+		} else {
+			o.Removals = orphans(host, o.Removals)
 		}
 		d := comparison.Compare(byHost[host], o)
 		mu.Lock()

@@ -29,7 +29,7 @@ type target struct {
 }
 
 func (s *StepChange) target(id resource.ID) target {
-	if s.ofCluster(id) {
+	if s.Application != "" || s.ofCluster(id) {
 		return target{id: id}
 	}
 	return target{s.Host, id}
@@ -91,7 +91,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}
-			findings = append(findings, Finding{Blocks: true,
+			findings = append(findings, Finding{Blocks: true, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
 					s.Host, DisplayName(s.Name), r.Resource),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})

@@ -105,6 +105,9 @@ type Plan struct {
 	Groups []Group `json:"-"`
 	// Graph holds all steps, including those without changes, because other steps depend on them.
 	Graph []Step `json:"-"`
+	// Failed holds the steps of Graph that count as failed without running, each with the reason to give for skipping
+	// its dependents. Only Plan.NextApplications sets it.
+	Failed map[StepID]error `json:"-"`
 }
 
 // Input holds the arguments of Make.

@@ -32,19 +32,21 @@ type Saved struct {
 	Counts Counts `json:"counts"`
 }
 
-// Save completes s with the plan's digest and totals. It fails if the plan is incomplete or blocked.
+// Save completes s with the plan's digest and totals. It fails if the plan is incomplete or blocked, unless that
+// concerns only manifests and charts.
 func (p *Plan) Save(s Saved) (Saved, error) {
-	n := p.Counts()
+	own := p.WithoutApplications()
+	n := own.Counts()
 	switch {
 	case len(p.Missing) > 0 || n.Unknown > 0:
 		return s,
 			errors.New(
 				"cannot save an incomplete plan: some hosts or resources could not be observed, so applying it " +
 					"could make changes that were never reviewed")
-	case p.Blocked() || n.Blocked > 0:
+	case own.Blocked() || n.Blocked > 0:
 		return s, errors.New("cannot save a blocked plan")
 	}
-	s.Kind, s.Version, s.Digest, s.Counts = savedKind, 1, p.Digest(), n
+	s.Kind, s.Version, s.Digest, s.Counts = savedKind, 1, p.Digest(), p.Counts()
 	return s, nil
 }
 

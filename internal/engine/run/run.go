@@ -232,6 +232,8 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		c := changes[s.StepID]
 		why, missing := p.Missing[s.Host]
 		switch {
+		case p.Failed[s.StepID] != nil:
+			n.state, n.reportedByPlan, n.err = failed, true, p.Failed[s.StepID]
 		case missing:
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":

@@ -50,7 +50,7 @@ func (e *execution) step(ctx context.Context, n *node) error {
 			if transient.IsZero() {
 				transient, pause = time.Now(), shortestRetry
 			}
-			if time.Since(transient) >= e.o.TransientFor {
+			if time.Since(transient) >= n.limit(e.o.TransientFor) {
 				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
 			}
 		} else {
