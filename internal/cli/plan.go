@@ -71,7 +71,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if err != nil {
 				return err
 			}
-			if err := checkComplete(p); err != nil {
+			if err := checkComplete(p.WithoutApplications()); err != nil {
 				return err
 			}
 			if out != "" {
@@ -83,6 +83,9 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 					force = " --force"
 				}
 				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out, force)
+			}
+			if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
+				return err
 			}
 			if detailed && !p.Empty() {
 				return cmdline.ExitError{Code: exitUsage}
@@ -118,8 +121,16 @@ func addOutOrOutput(c *cobra.Command) {
 
 // checkComplete returns an error if the plan is blocked or incomplete.
 func checkComplete(p *plan.Plan) error {
-	if n := p.Counts(); len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked() {
+	incomplete := func(p *plan.Plan) bool {
+		n := p.Counts()
+		return len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked()
+	}
+	switch {
+	case incomplete(p.WithoutApplications()):
 		return errors.New("the plan is incomplete: fix the problems shown above")
+	case incomplete(p):
+		return errors.New("the plan is incomplete for some manifests or charts: fix the problems shown above. They " +
+			"do not keep apply from changing the cluster itself")
 	}
 	return nil
 }

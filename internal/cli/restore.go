@@ -80,6 +80,10 @@ restore, run the command again.`,
 				fmt.Fprintf(c.OutOrStdout(),
 					"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
 					w.cluster.Name, ui.Seconds(time.Since(start)))
+				if len(w.cluster.Manifests)+len(w.cluster.Charts) > 0 {
+					fmt.Fprintf(c.OutOrStdout(), "Manifests and charts are as they were in the backup. To bring them "+
+						"up to date, run: kubewright apply%s\n", fileArgument(file))
+				}
 			}
 			return err
 		},

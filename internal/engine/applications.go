@@ -24,7 +24,8 @@ import (
 
 const (
 	// applicationObserveTime limits the observation of one application, in which every dry run may wait for a webhook.
-	applicationObserveTime = 2 * time.Minute
+	// Resources have shorter limits of their own, with better messages.
+	applicationObserveTime = 4 * time.Minute
 	// applicationObservers is the number of applications that are observed at a time.
 	applicationObservers = 8
 	// maxHostChanges limits how often applications move to another host because theirs was lost.
@@ -60,12 +61,19 @@ func holdBack(r Round) (Round, heldBack) {
 }
 
 // withoutWanted returns the orphans of a host without the resources of application steps, which the host was not told
-// about.
+// about, and without those that must stay until an application step is done.
 func (h heldBack) withoutWanted(host string, orphans []resource.ID) []resource.ID {
 	return slices.DeleteFunc(slices.Clone(orphans), func(id resource.ID) bool {
-		return slices.ContainsFunc(h.steps, func(s plan.Step) bool {
-			return s.Host == host && slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == id })
+		return h.wants(host, id) || slices.ContainsFunc(h.steps, func(s plan.Step) bool {
+			return s.Host == host && slices.Contains(s.Replaces, id)
 		})
+	})
+}
+
+// wants reports whether an application step on a host has a resource.
+func (h heldBack) wants(host string, id resource.ID) bool {
+	return slices.ContainsFunc(h.steps, func(s plan.Step) bool {
+		return s.Host == host && slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == id })
 	})
 }
 
@@ -102,7 +110,8 @@ func (l Loop) planApplications(ctx context.Context, at *progress, ended map[plan
 	lost bool) {
 	held, byName := at.latest.held, map[string][]plan.Step{}
 	for _, s := range held.steps {
-		if _, over := ended[s.StepID]; !over && len(s.Resources)+len(s.Ensures) > 0 {
+		// The cleanup after a step is found by observing that step, even if it has ended.
+		if _, over := ended[s.StepID]; (!over || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {
 			byName[s.Name] = append(byName[s.Name], s)
 		}
 	}
@@ -112,7 +121,7 @@ func (l Loop) planApplications(ctx context.Context, at *progress, ended map[plan
 	observers.SetLimit(applicationObservers)
 	for _, steps := range byName {
 		observers.Go(func() error {
-			observed, failed := l.observeApplication(ctx, steps)
+			observed, failed := l.observeApplication(ctx, held, steps)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, s := range steps {
@@ -132,15 +141,21 @@ func (l Loop) planApplications(ctx context.Context, at *progress, ended map[plan
 	return plan.OfApplications(held.steps, held.findings, found), lost
 }
 
-// observeApplication returns, for the host of each step, either how it differs from the step or an error.
-func (l Loop) observeApplication(ctx context.Context, steps []plan.Step) (map[string]plan.Difference,
+// observeApplication returns, for the host of each step, either how it differs from the step or an error. Only
+// the orphans that a step replaces are removed.
+func (l Loop) observeApplication(ctx context.Context, all heldBack, steps []plan.Step) (map[string]plan.Difference,
 	map[string]error) {
 	limited, cancel := context.WithTimeoutCause(ctx, applicationObserveTime,
 		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
 			applicationObserveTime))
 	defer cancel()
-	hosts := slices.Sorted(maps.Keys(stepsByHost(steps)))
-	found, failed, err := l.compare(limited, steps, hosts, nil)
+	byHost := stepsByHost(steps)
+	hosts := slices.Sorted(maps.Keys(byHost))
+	found, failed, err := l.compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
+		return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
+			return !slices.Contains(byHost[host][0].Replaces, id) || all.wants(host, id)
+		})
+	})
 	for _, host := range hosts {
 		if limited.Err() != nil {
 			failed[host] = context.Cause(limited)

@@ -65,7 +65,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
-		Reversible: !upgrade.ChangesMinor(c, v.Hosts), Urgent: v.Keys.Compromised}
+		Reversible: !upgrade.ChangesMinor(c, v.Hosts), Urgent: v.Keys.Compromised,
+		SkipApplications: a.restored != nil}
 	if v.Keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	}

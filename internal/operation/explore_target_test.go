@@ -207,14 +207,22 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 }
 
 // Observe implements engine.Target.
-func (w *clusterModel) Observe(ctx context.Context, _ []plan.Step, hosts []string,
+func (w *clusterModel) Observe(ctx context.Context, steps []plan.Step, hosts []string,
 	report func(string, plan.Observation, error)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, host := range hosts {
 		if w.lost(host) {
 			report(host, plan.Observation{}, &agent.LostError{Host: host, Err: errors.New("no route to host")})
-		} else {
-			report(host, w.observe(host, w.round.byHost[host]), nil)
+			continue
 		}
+		var own []plan.Step
+		for _, s := range steps {
+			if s.Host == host {
+				own = append(own, s)
+			}
+		}
+		report(host, w.observe(host, own), nil)
 	}
 	return ctx.Err()
 }

@@ -110,6 +110,8 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 	apply := r.apply
 	apply.restoring = &r.Restore
 	whole, err := apply.Next(v)
+	// A restore leaves manifests and charts as they are in the backup.
+	whole.Findings = slices.DeleteFunc(whole.Findings, func(f plan.Finding) bool { return f.Application != "" })
 	for i, f := range whole.Findings {
 		if r.force {
 			whole.Findings[i] = f.Override()

@@ -8,14 +8,19 @@ import (
 )
 
 // OfApplications returns the plan of application steps, from the differences of each step. The steps may require steps
-// of the cluster, so the plan cannot run by itself; see Plan.NextApplications.
+// of the cluster, so the plan cannot run by itself; see Plan.NextApplications. The removals in a difference follow its
+// step.
 func OfApplications(steps []Step, findings []Finding, found map[StepID]Difference) *Plan {
-	p := &Plan{Graph: steps, Problems: slices.Clone(findings)}
+	p := &Plan{Graph: slices.Clone(steps), Problems: slices.Clone(findings)}
 	for _, s := range steps {
 		p.Steps = append(p.Steps, found[s.StepID].steps...)
 		for _, w := range found[s.StepID].warnings {
 			w.Application = s.Application
 			p.Problems = append(p.Problems, w)
+		}
+		if replaced := found[s.StepID].removals; len(replaced) > 0 {
+			p.remove(Step{StepID: StepID{s.Host, "cleanup after " + s.Name}, Application: s.Application,
+				Requires: []Condition{After(s.StepID)}}, replaced, nil, nil)
 		}
 	}
 	return p

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Removes reports whether the step removes or destroys anything.
@@ -26,13 +27,27 @@ func (s *StepChange) destroys(id resource.ID) bool {
 type target struct {
 	host string
 	id   resource.ID
+	// object names a deletion in a manifest or chart, whose resources each stand for many objects.
+	object string
 }
 
 func (s *StepChange) target(id resource.ID) target {
-	if s.Application != "" || s.ofCluster(id) {
+	if s.ofCluster(id) {
 		return target{id: id}
 	}
-	return target{s.Host, id}
+	return target{host: s.Host, id: id}
+}
+
+// deletions returns the objects and releases that an application step deletes.
+func (s *StepChange) deletions() (list []target) {
+	for _, r := range s.Changes {
+		for _, c := range r.Changes {
+			if s.Application != "" && s.deletes(r.Resource, c) {
+				list = append(list, target{id: r.Resource, object: c.What})
+			}
+		}
+	}
+	return list
 }
 
 // Announcement holds the destructive changes that a user saw in a plan. An apply plans again after each round, and
@@ -68,8 +83,11 @@ func (p *Plan) Announcement() Announcement {
 				a.targets[s.target(r.Resource)] = true
 			}
 		}
+		for _, t := range s.deletions() {
+			a.targets[t] = true
+		}
 		for _, e := range s.restarts() {
-			a.targets[target{s.Host, e.Fix}] = true
+			a.targets[target{host: s.Host, id: e.Fix}] = true
 		}
 		for _, r := range s.Unknown {
 			if t := s.target(r.Resource); warned[t.host] {
@@ -86,16 +104,36 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 	var findings []Finding
 	for i := range later.Steps {
 		s := &later.Steps[i]
+		if s.Application != "" {
+			findings = append(findings, a.unannouncedDeletions(s)...)
+			continue
+		}
 		for _, r := range s.Changes {
 			destructive := s.destroys(r.Resource) || s.Name == CleanUp && a.incomplete[s.Host]
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}
-			findings = append(findings, Finding{Blocks: true, Application: s.Application,
+			findings = append(findings, Finding{Blocks: true,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
 					s.Host, DisplayName(s.Name), r.Resource),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}
 	return findings
+}
+
+// unannouncedDeletions returns a finding that blocks an application if its step deletes more than the user saw.
+func (a Announcement) unannouncedDeletions(s *StepChange) []Finding {
+	var names []string
+	for _, t := range s.deletions() {
+		if !a.targets[t] {
+			names = append(names, t.object)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []Finding{{Blocks: true, Application: s.Application,
+		Message: "stopped before deletions that were not in the plan: " + words.Join(names, maxNames),
+		Remedy:  "Run \"kubewright plan\" to review them, then apply again"}}
 }

@@ -109,7 +109,7 @@ func (a Announcement) Withhold(later *Plan) {
 	for i := range later.Steps {
 		s := &later.Steps[i]
 		s.Escalations = slices.DeleteFunc(s.Escalations, func(e Escalation) bool {
-			return e.Disturbs && !a.targets[target{s.Host, e.Fix}]
+			return e.Disturbs && !a.targets[target{host: s.Host, id: e.Fix}]
 		})
 	}
 }

@@ -78,16 +78,8 @@ func byStep(p *Plan) []*stepRow {
 			order = append(order, r)
 		}
 		r.hosts = append(r.hosts, s.Host)
-		for _, c := range s.Changes {
-			switch c.Action {
-			case Create:
-				r.create++
-			case Update:
-				r.update++
-			case Remove:
-				r.remove++
-			}
-		}
+		create, update, remove := s.tally()
+		r.create, r.update, r.remove = r.create+create, r.update+update, r.remove+remove
 		if len(s.Changes) == 0 {
 			r.unhealthy++
 		}
@@ -205,6 +197,13 @@ func dangers(p *Plan) []*danger {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
+		var deleted []string
+		for _, t := range s.deletions() {
+			deleted = append(deleted, t.object)
+		}
+		if len(deleted) > 0 {
+			add(red, "", s.Name+": deletes "+words.Join(deleted, maxNames))
+		}
 		for _, e := range s.restarts() {
 			add(yellow, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
 		}
@@ -227,7 +226,7 @@ func dangers(p *Plan) []*danger {
 				host = "" // the host only applies the change and is not affected by it
 			}
 			for _, c := range r.Changes {
-				if !c.Disturbs {
+				if !c.Disturbs || s.Application != "" {
 					continue
 				}
 				at := ""

@@ -93,7 +93,8 @@ func (s *StepChange) Work() bool { return len(s.Changes) > 0 || len(s.Unhealthy)
 
 // Plan is the difference between the observed and the desired state.
 type Plan struct {
-	// Steps lists the steps that have work or something to report, ordered by host and then by step.
+	// Steps lists the steps that have work or something to report, ordered by host and then by step. Those of
+	// manifests and charts come last.
 	Steps []StepChange `json:"steps"`
 	// Problems holds the findings made while planning.
 	Problems []Finding `json:"problems,omitempty"`
@@ -324,16 +325,8 @@ func (p *Plan) Counts() Counts {
 	hosts := map[string]bool{}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		for _, r := range s.Changes {
-			switch r.Action {
-			case Create:
-				n.Create++
-			case Update:
-				n.Update++
-			case Remove:
-				n.Remove++
-			}
-		}
+		create, update, remove := s.tally()
+		n.Create, n.Update, n.Remove = n.Create+create, n.Update+update, n.Remove+remove
 		if s.Work() {
 			hosts[s.Host] = true
 		}

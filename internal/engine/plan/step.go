@@ -72,7 +72,8 @@ type Step struct {
 	// ShowsOutput marks a step whose progress messages are the output of a user's command. Each line becomes a note.
 	ShowsOutput bool
 	// Application names the user's manifest or chart that the step applies, if any. Such a step may fail or be blocked
-	// without delaying the cluster's own steps, which never depend on it.
+	// without delaying the cluster's own steps, which must not depend on it. A step that serves several entries has its
+	// own name here.
 	Application string
 	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
 	Reset bool

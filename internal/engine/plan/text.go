@@ -79,15 +79,19 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	above := t.rows
 	t.warnings(p, o.Notes)
 	shown := map[string]string{} // by step and change: the host under which the change was printed
-	host := ""
+	section := ""
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if !s.Work() && len(s.Unknown)+len(s.Blocked) == 0 {
 			continue
 		}
-		if s.Host != host {
-			host = s.Host
-			t.printf(bold, "\n%s\n", host)
+		title := s.Host
+		if s.Application != "" {
+			title += " (manifests and charts, after the cluster's own steps)"
+		}
+		if title != section {
+			section = title
+			t.printf(bold, "\n%s\n", title)
 		}
 		t.printf("", "  %s\n", DisplayName(s.Name))
 		t.step(s, shown)
@@ -143,7 +147,11 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 			continue
 		}
 		shown[k] = s.Host
-		t.change(r)
+		if s.Application != "" && r.Action != Remove {
+			t.applicationChange(s, r)
+		} else {
+			t.change(r)
+		}
 	}
 	if same > 0 {
 		t.printf("", "    … %s, same as on %s\n", words.Count(same, "change"), like)

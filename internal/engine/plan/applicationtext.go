@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// maxApplicationChanges is the number of changes shown for a manifest or chart without --full, apart from deletions.
+const maxApplicationChanges = 10
+
+// applicationChange writes the change of a manifest or chart, which is one resource for many objects.
+func (t *textWriter) applicationChange(s *StepChange, r ResourceChange) {
+	if r.Action == Create {
+		t.printf(green, "    + %s\n", r.Resource)
+	} else {
+		t.printf(yellow, "    ~ %s\n", r.Resource)
+	}
+	shown, hidden := 0, 0
+	for _, c := range r.Changes {
+		color := ""
+		switch {
+		case r.Action == Create && c.What == "present":
+			continue
+		case s.deletes(r.Resource, c):
+			color = red
+		case t.o.Lines > 0 && shown == maxApplicationChanges:
+			hidden++
+			continue
+		default:
+			shown++
+		}
+		t.printf(color, "        %s\n", c)
+		if r.Action != Create || t.o.Lines == 0 {
+			t.lines(c)
+		}
+	}
+	if hidden > 0 {
+		t.printf("", "        … %s; --full shows all\n", words.Count(hidden, "more change"))
+	}
+}
+
+// deletes reports whether a change in an application step deletes an object or a release.
+func (s *StepChange) deletes(id resource.ID, c resource.Change) bool {
+	return s.destroys(id) || c.Old == "present" && c.New == "absent"
+}
+
+// tally returns the numbers of resources that the step creates, changes and removes. For a manifest or chart, each
+// object that is created or deleted counts, and all its other changes count as one.
+func (s *StepChange) tally() (create, update, remove int) {
+	for _, r := range s.Changes {
+		created, deleted := 0, 0
+		for _, c := range r.Changes {
+			switch {
+			case s.Application == "":
+			case s.deletes(r.Resource, c):
+				deleted++
+			case c.Old == "absent" && c.New == "present":
+				created++
+			}
+		}
+		switch {
+		case r.Action == Create:
+			created = max(created, 1)
+		case r.Action == Remove:
+			deleted = 1
+		case created+deleted < max(len(r.Changes), 1):
+			update++
+		}
+		create, remove = create+created, remove+deleted
+	}
+	return create, update, remove
+}
