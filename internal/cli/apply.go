@@ -37,6 +37,9 @@ within a minute, it fails and names the nodes. Nodes without Pods are not checke
 "cloudProvider: external", apply does not wait for Pods until you have installed the network plugin or the cloud
 controller manager, and reminds you to do so.
 
+Manifests and charts are applied last. If one fails, only the entries that list it in "after" are skipped, and apply
+exits with 1.
+
 Some destructive plans are refused, because they usually come from the wrong cluster file. If the refusal mentions
 --force, that flag overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster
 name (in scripts, pass --yes and --cluster NAME). --force has no other effect.
@@ -114,6 +117,13 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		}
 		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)
 	})
+	var ingress *status.IngressStatus
+	if err == nil {
+		ingress = status.Ingress(c.Context(), w.Session)
+	}
+	if ingress != nil && f.output == "json" {
+		w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
+	}
 	if err == nil && f.output == "json" {
 		for _, next := range toInstall {
 			w.event(event.Event{Kind: event.Note, Message: next.String()})
@@ -129,6 +139,9 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		for _, next := range toInstall {
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 		}
+	}
+	if ingress != nil && f.output == "text" {
+		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
 	}
 	file := in.name
 	if in.saved != nil {

@@ -30,7 +30,8 @@ worker, and idle workers.
 
 It also checks that the controller manager and the scheduler have leaders, that the API admits Pods (with a
 server-side dry run), and that Pods are scheduled, start and have unique addresses. It reports webhooks and
-APIServices that are not available, and namespaces that are stuck in Terminating.
+APIServices that are not available, and namespaces that are stuck in Terminating. Manifests and charts that are not
+ready, and LoadBalancer Services without an address, are warnings.
 
 It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
 when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
@@ -53,6 +54,8 @@ With --output json, it prints one object (with --watch, one per line) with these
   capacity (pending, idle, hints)
   leases (component, lease, holder, state)
   checks (name, state, why)
+  ingress (addresses, hostPorts)
+  applications (kind, name, phase, why)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +

@@ -147,6 +147,16 @@ func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	return append(addons, own...)
 }
 
+// Applications returns the reports on the user's manifests and charts.
+func (l List) Applications(c *cluster.Cluster, api kubeapi.API) (reports []resource.Report) {
+	for _, one := range l {
+		if one.Applications != nil {
+			reports = append(reports, one.Applications(c, api)...)
+		}
+	}
+	return reports
+}
+
 // AsProbes converts rollouts to probes, for use in plan.Step.Ensures.
 func AsProbes(rollouts []workload.Rollout) (probes []resource.Probe) {
 	for _, r := range rollouts {

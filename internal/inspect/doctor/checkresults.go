@@ -451,12 +451,16 @@ func (v *surveyResult) planChecks() []Check {
 		c[0].Name = checkPlan
 		return append(problemChecks(problems), c...)
 	}
-	list := problemChecks(v.plan.Problems)
+	list, applicable := problemChecks(v.plan.Problems), !v.plan.Blocked()
 	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, what string) {
 		for i := range v.plan.Steps {
 			s := &v.plan.Steps[i]
 			for _, r := range of(s) {
-				list = append(list, Check{Name: checkPossible, Outcome: o, Finding: plan.Finding{
+				outcome := o
+				if applicable = false; s.Application != "" { // the cluster itself is not affected
+					outcome = Warn
+				}
+				list = append(list, Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
 					Kind: kindOf(r.Resource), Host: s.Host, Remedy: "Run \"kubewright plan\" for details",
 					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
 				}})
@@ -465,7 +469,7 @@ func (v *surveyResult) planChecks() []Check {
 	}
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, "cannot be applied")
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is in an unknown state")
-	if !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
+	if applicable && !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
 		list = append(list,
 			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
 	}
@@ -493,6 +497,9 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkOverlap
 		case plan.KindOverride:
 			c.Name = checkOverride
+		}
+		if p.Application != "" { // the cluster itself is not affected
+			c.Name, c.Outcome = checkPossible, Warn
 		}
 		c.Severity = "" // a check has an outcome instead of a severity
 		list = append(list, c)

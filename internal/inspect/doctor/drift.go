@@ -14,7 +14,7 @@ import (
 const maxDriftLines = 6
 
 // drift returns the configuration drift on hosts that already belong to the cluster. It skips other hosts, on which
-// everything differs.
+// everything differs, and manifests and charts, which cannot explain a host's faults.
 func (v *surveyResult) drift() []Drift {
 	list := []Drift{}
 	if v.plan == nil {
@@ -22,7 +22,7 @@ func (v *surveyResult) drift() []Drift {
 	}
 	for i := range v.plan.Steps {
 		s := &v.plan.Steps[i]
-		if v.hosts[s.Host].Identity.Cluster == "" {
+		if v.hosts[s.Host].Identity.Cluster == "" || s.Application != "" {
 			continue
 		}
 		for _, r := range s.Changes {

@@ -29,14 +29,21 @@ type CheckStatus struct {
 	Why string `json:"why,omitempty"`
 }
 
-// queryChecks runs the reports of package kubehealth on the control plane that answered the other API queries.
-func (v *statusData) queryChecks(ctx context.Context, s *engine.Session) resource.Found {
+// apiOfHost returns the connection to the API for the control plane that answered the other API queries.
+func (v *statusData) apiOfHost() kubeapi.API {
 	if v.apiHost == "" {
+		return kubeapi.API{}
+	}
+	return kubeapi.API{Servers: v.cluster.APIServers(v.apiHost)}
+}
+
+// queryReports runs reports on the control plane that answered the other API queries.
+func (v *statusData) queryReports(ctx context.Context, s *engine.Session, reports []resource.Report) resource.Found {
+	if v.apiHost == "" || len(reports) == 0 {
 		return resource.Found{}
 	}
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
-	reports := v.checkReports(kubeapi.API{Servers: v.cluster.APIServers(v.apiHost)})
 	client, err := s.Fleet().Connected(limited, v.apiHost)
 	var found resource.Found
 	if err == nil {

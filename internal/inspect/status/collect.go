@@ -45,6 +45,8 @@ type statusData struct {
 	addons  map[string]string
 	// checks holds the results of the kubehealth reports.
 	checks resource.Found
+	// services holds the report on LoadBalancer Services, and entries those on manifests and charts.
+	services, entries resource.Found
 	// noAPI is the reason why the API could not be queried.
 	noAPI  string
 	probes podProbes
@@ -79,7 +81,10 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 	}
 	queryAPI(ctx, s, &v)
 	var checking sync.WaitGroup
-	checking.Go(func() { v.checks = v.queryChecks(ctx, s) })
+	api := v.apiOfHost()
+	checking.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
+	checking.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
+	checking.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
 	err = probePodNetwork(ctx, s, &v, nil)
 	checking.Wait()
 	if err != nil {

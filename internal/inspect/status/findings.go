@@ -68,6 +68,8 @@ func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
 	addVersionFindings(f, s)
 	v.addCertificateFindings(f, s)
 	v.addNodeStateFindings(f)
+	v.addLoadBalancerFindings(f)
+	v.addApplicationFindings(f, s.Applications)
 	return f.sorted()
 }
 

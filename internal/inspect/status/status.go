@@ -53,6 +53,10 @@ type Status struct {
 	Leases []LeaseStatus `json:"leases"`
 	// Checks lists the checks of whether Kubernetes admits, schedules and starts Pods. Findings has their details.
 	Checks []CheckStatus `json:"checks"`
+	// Ingress tells where the ingress add-on accepts connections. It is nil if the add-on is off.
+	Ingress *IngressStatus `json:"ingress,omitempty"`
+	// Applications lists the manifests and then the charts of the cluster file.
+	Applications []ApplicationStatus `json:"applications,omitempty"`
 }
 
 // status computes the Status from the collected data. It has no side effects.
@@ -77,6 +81,7 @@ func (v *statusData) status() Status {
 	}
 	s.Versions = versions(s)
 	s.Addons = v.workloads()
+	s.Ingress, s.Applications = v.ingress(), v.applications()
 	s.Backups = v.backups()
 	s.PodNetwork = v.podNetwork()
 	s.Capacity = v.capacity()

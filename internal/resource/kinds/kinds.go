@@ -109,7 +109,7 @@ var reportKinds = kindsOf[resource.Report](
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
 	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
-	kubehealth.NamespacesReport{}, manifest.Report{},
+	kubehealth.NamespacesReport{}, kubehealth.LoadBalancersReport{}, manifest.Report{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

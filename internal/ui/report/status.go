@@ -45,6 +45,9 @@ func statusSummary(s status.Status) []string {
 		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
 			versionsText(s.Versions)))
+	if s.Ingress != nil {
+		list = append(list, fmt.Sprintf("Ingress: %s.", s.Ingress.Text()))
+	}
 	if s.Backups != nil {
 		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
 	}

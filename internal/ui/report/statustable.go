@@ -43,7 +43,8 @@ func (t *statusTable) add(states []status.Health, format string, args ...any) {
 	t.rows = append(t.rows, r)
 }
 
-// statusTables returns the tables for nodes, control plane components, etcd and, if there are any, add-ons.
+// statusTables returns the tables for nodes, control plane components, etcd and, if there are any, add-ons,
+// manifests and charts.
 func statusTables(s status.Status) []statusTable {
 	nodes := statusTable{head: "NODE\tSTATE\tROLES\tVERSION\tRUNTIME\tADDRESS"}
 	for _, n := range s.Nodes {
@@ -71,11 +72,27 @@ func statusTables(s status.Status) []statusTable {
 	if len(s.Addons) > 0 {
 		inside := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
-			inside.add([]status.Health{a.State}, "%s\t%s", a.Name, stateText(a.State))
+			inside.add([]status.Health{a.State}, "%s\t%s", addonName(a), stateText(a.State))
 		}
 		tables = append(tables, inside)
 	}
+	if len(s.Applications) > 0 {
+		entries := statusTable{head: "MANIFEST OR CHART\tSTATE"}
+		for _, a := range s.Applications {
+			entries.add([]status.Health{a.Health()}, "%s %s\t%s", a.Kind, a.Name, a.Text())
+		}
+		tables = append(tables, entries)
+	}
 	return tables
+}
+
+// addonName returns the name of a workload, with its namespace if that adds something: "controller" alone would not
+// identify MetalLB.
+func addonName(a status.AddonStatus) string {
+	if a.Namespace == "" || strings.HasPrefix(a.Namespace, "kube-") || a.Namespace == a.Name {
+		return a.Name
+	}
+	return a.Namespace + "/" + a.Name
 }
 
 // memberTable returns the table of an etcd cluster's members.
