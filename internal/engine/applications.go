@@ -73,14 +73,15 @@ func (h heldBack) withoutWanted(host string, orphans []resource.ID) []resource.I
 // wants reports whether an application step on a host has a resource.
 func (h heldBack) wants(host string, id resource.ID) bool {
 	return slices.ContainsFunc(h.steps, func(s plan.Step) bool {
-		return s.Host == host && slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == id })
+		return s.Host == host &&
+			slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == id })
 	})
 }
 
-// hasEntries reports whether the cluster file lists manifests or charts. The steps that look for removed entries always
-// exist, and have their own name as their application.
+// hasEntries reports whether the cluster file lists manifests or charts. The steps that look for removed entries exist
+// even if it does not.
 func (h heldBack) hasEntries() bool {
-	return len(h.findings) > 0 || slices.ContainsFunc(h.steps, func(s plan.Step) bool { return s.Application != s.Name })
+	return len(h.findings) > 0 || slices.ContainsFunc(h.steps, plan.Step.AppliesEntry)
 }
 
 // appliesApplications reports whether the round's application steps may be planned and run.

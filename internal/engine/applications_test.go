@@ -44,6 +44,8 @@ func (neverReady) Takes() time.Duration { return userTimeout }
 type stagedCluster struct {
 	findings []plan.Finding
 	skip     bool
+	// program adds a step that serves several applications.
+	program bool
 	// fails, hangs and loses name a step that fails, that never becomes ready, and whose host is lost while it runs.
 	fails, hangs, loses string
 	// observe may replace the observation of a step that has not succeeded.
@@ -76,6 +78,9 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	}
 	steps := []plan.Step{step("one", ""), step("last", ""), step("manifest a", "a", "one"),
 		step("manifest b", "b", "one", "manifest a"), step("manifest c", "c", "one")}
+	if c.program {
+		steps = append(steps, step("program", "program"))
+	}
 	steps[4].Replaces = []resource.ID{stepResource{name: "tool"}.ID()}
 	if c.finished("one") {
 		steps = append(steps, step("two", ""))
@@ -135,7 +140,7 @@ func (c *stagedCluster) Host(_ context.Context, name string) (run.Host, error) {
 }
 
 func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) error {
-	if s.Application == "c" { // fix the order of concurrent steps
+	if s.Application == "c" || s.Application == "program" { // fix the order of concurrent steps
 		time.Sleep(time.Second)
 	}
 	c, name := h.c, strings.TrimPrefix(s.Name, "manifest ")
@@ -209,6 +214,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 	}{
 		"applications follow the cluster": {cluster: &cluster{}, want: settled + ", a, c, b"},
 		"a restore skips them":            {cluster: &cluster{skip: true, fails: "manifest a"}, want: settled},
+		"shared steps go first":           {cluster: &cluster{program: true}, want: settled + ", program, a, c, b"},
 		"a failed step": {cluster: &cluster{fails: "manifest a"}, want: settled + ", a fails, c",
 			wantErr: upToDate + "manifest a: rejected" + skipsB},
 		"a blocking finding": {
@@ -217,7 +223,8 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"a blocking finding without a step": {
 			cluster: &cluster{findings: []plan.Finding{{Application: "d", Host: "m1", Blocks: true, Message: "bad"}}},
 			want:    settled + ", a, c, b", wantErr: upToDate + "d: m1: bad"},
-		"a blocked resource": {want: settled + ", c", wantErr: upToDate + "manifest a: test manifest a: invalid" + skipsB,
+		"a blocked resource": {want: settled + ", c",
+			wantErr: upToDate + "manifest a: test manifest a: invalid" + skipsB,
 			cluster: &cluster{observe: observing("manifest a",
 				func(_ *cluster, _ context.Context, o *resource.Observed) error {
 					o.Blocked = "invalid"
@@ -255,7 +262,8 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 
 		"an unrelated failure": {cluster: &cluster{fails: "two"}, want: "one, two fails, a, c, b",
 			wantErr: "m1: two: rejected"},
-		"an unreachable host": {cluster: &cluster{lost: "m2"}, want: settled + ", a, c, b", wantErr: "no route to host"},
+		"an unreachable host": {cluster: &cluster{lost: "m2"}, want: settled + ", a, c, b",
+			wantErr: "no route to host"},
 		"a failed verification": {cluster: &cluster{}, verify: errors.New("no Pod network"),
 			want: "one, two, verify, a, c, b", wantErr: "no Pod network"},
 		"a failed prerequisite": {cluster: &cluster{fails: "one"}, want: "one fails",

@@ -45,8 +45,8 @@ type progress struct {
 	changed   map[string]bool
 	// ran is true once a round of the operation has run.
 	ran bool
-	// applications is the part of the first plan that concerns manifests and charts. It is nil if the operation does not
-	// apply them.
+	// applications is the part of the first plan that concerns manifests and charts. It is nil if the operation does
+	// not apply them.
 	applications *plan.Plan
 }
 

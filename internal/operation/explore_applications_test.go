@@ -87,7 +87,8 @@ func TestManifestsAreAppliedBesideABrokenWorker(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newModelWithManifests(t, s, trial{faults: []injection{f}})
 			_, incomplete := errors.AsType[*engine.IncompleteError](w.apply())
-			if got := w.startedManifests(); !incomplete || !slices.Equal(got, []string{"dependent", "good", "rejected"}) {
+			got := w.startedManifests()
+			if !incomplete || !slices.Equal(got, []string{"dependent", "good", "rejected"}) {
 				w.violation("%s: the run is incomplete: %t, and these manifests started: %v", f, incomplete, got)
 			}
 		})

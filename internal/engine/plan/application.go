@@ -44,6 +44,9 @@ func (p *Plan) WithoutApplications() *Plan {
 	return &own
 }
 
+// AppliesEntry reports whether the step belongs to a single manifest or chart.
+func (s Step) AppliesEntry() bool { return s.Application != "" && s.Application != s.Name }
+
 // stuck reports whether the step cannot start, because a resource is blocked or could not be observed.
 func (s *StepChange) stuck() bool { return len(s.Unknown)+len(s.Blocked) > 0 }
 
@@ -84,26 +87,31 @@ func (p *Plan) BlockedApplications(cluster *Plan) map[StepID]error {
 // prerequisites are met: its steps with work left count as failed.
 //
 // A step is left out until the application steps that it requires have ended, so that it can be observed again after
-// them. A step that cannot start is left out while others can, because they may create what it lacks.
+// them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
+// several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
 func (p *Plan) NextApplications(cluster *Plan, ended map[StepID]error) (*Plan, error) {
 	left := p.unfinished()
 	for id := range ended {
 		delete(left, id)
 	}
 	later := dependents(p.Graph, left)
-	var ready, stuck []StepChange
+	var shared, entries, stuck []StepChange
 	for _, s := range p.Graph {
 		switch c := left[s.StepID]; {
 		case c == nil || later[s.StepID]:
 		case c.stuck():
 			stuck = append(stuck, *c)
+		case s.AppliesEntry():
+			entries = append(entries, *c)
 		default:
-			ready = append(ready, *c)
+			shared = append(shared, *c)
 		}
 	}
-	next := &Plan{Steps: ready, Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: cluster.failures()}
-	if len(ready) == 0 {
-		next.Steps = stuck
+	next := &Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: cluster.failures()}
+	for _, steps := range [][]StepChange{shared, entries, stuck} {
+		if len(next.Steps) == 0 {
+			next.Steps = steps
+		}
 	}
 	if len(next.Steps) == 0 {
 		return nil, nil

@@ -11,7 +11,8 @@ import (
 func TestManyObjectsAreSummarized(t *testing.T) {
 	r := ResourceChange{Resource: resource.ID{Kind: "manifest", Name: "web"}, Action: Update}
 	for i := range 200 {
-		r.Changes = append(r.Changes, resource.Change{What: fmt.Sprint("ConfigMap c", i), Old: "absent", New: "present"})
+		r.Changes = append(r.Changes,
+			resource.Change{What: fmt.Sprint("ConfigMap c", i), Old: "absent", New: "present"})
 	}
 	r.Changes = append(r.Changes, resource.Change{What: "Service old", Old: "present", New: "absent"})
 	step := Step{StepID: StepID{"m1", "manifest web"}, Application: "web"}
