@@ -166,7 +166,8 @@ spec:
 		t.Errorf("apply cannot read a collected blob: %v", err)
 	}
 	writeCollectFiles(t, map[string]string{opened.Collected().BlobPath(manifest): "damaged"})
-	if out, _, err := runBundle(site, "verify"); err == nil || !strings.Contains(out, "collection demo: image docker.io") {
+	if out, _, err := runBundle(site, "verify"); err == nil ||
+		!strings.Contains(out, "collection demo: image docker.io") {
 		t.Errorf("verifying a damaged image: %v\n%s", err, out)
 	}
 	if _, _, err := runBundle(site, "prune --yes"); !strings.Contains(fmt.Sprint(err), "nothing was removed") {
@@ -193,8 +194,8 @@ func TestCollectChart(t *testing.T) {
 		"web/Chart.yaml":          "apiVersion: v2\nname: web\nversion: 1.0.0\n",
 		"web/values.yaml":         "tag: v1\n",
 		"web/templates/main.yaml": pod("main", "", "main:{{ .Values.tag }}"),
-		"web/templates/hook.yaml": "{{ if .Release.IsUpgrade }}\n" + pod("hook", "helm.sh/hook: pre-upgrade", "hook:1") +
-			"{{ end }}\n",
+		"web/templates/hook.yaml": "{{ if .Release.IsUpgrade }}\n" +
+			pod("hook", "helm.sh/hook: pre-upgrade", "hook:1") + "{{ end }}\n",
 		"web/templates/test.yaml": pod("test", "helm.sh/hook: test", "test:1"),
 	})
 	publishImage(t, origin+"/main:v2", "amd64", "arm64")

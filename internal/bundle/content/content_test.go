@@ -278,8 +278,8 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 	entry := func(name, image string, err error) application.Manifest {
 		return application.Manifest{Manifest: v1alpha1.Manifest{Name: name, Images: []string{image}}, Err: err}
 	}
-	contents := bundle.Contents{Inputs: inputs(application.Set{Manifests: []application.Manifest{entry("same", "a", nil),
-		entry("changed", "b", nil), entry("broken", "c", nil), entry("removed", "d", nil)}})}
+	contents := bundle.Contents{Inputs: inputs(application.Set{Manifests: []application.Manifest{
+		entry("same", "a", nil), entry("changed", "b", nil), entry("broken", "c", nil), entry("removed", "d", nil)}})}
 	for _, user := range []string{"same", "changed", "broken", "removed"} {
 		contents.Images = append(contents.Images, bundle.CollectedImage{Name: user, Users: []string{user}})
 	}
