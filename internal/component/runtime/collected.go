@@ -47,9 +47,6 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 			Resources: []resource.Resource{collectedResource(in, h, selected)},
 			Needs:     []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)},
 		}
-		if !in.Running { // large images would slow down the start of etcd and the control plane
-			s.Needs = append(s.Needs, component.Networked)
-		}
 		for _, entry := range selected.users {
 			s.Provides = append(s.Provides, component.ApplicationImages(entry))
 		}
