@@ -148,7 +148,7 @@ func secretIn(line string) (at int, follows, found bool) {
 		name, rest := line[n[0]:n[1]], line[n[1]:]
 		named := secretPatterns().separator.FindString(rest)
 		variable := (name == "value" || name == "values") && strings.Contains(named, ":")
-		if !variable && !namesSecret(name) {
+		if !variable && !NamesSecret(name) {
 			continue
 		}
 		if n[0] > 0 && line[n[0]-1] == '/' && !strings.ContainsAny(named, ":= \t") {
@@ -167,8 +167,8 @@ func secretIn(line string) (at int, follows, found bool) {
 	return 0, false, false
 }
 
-// namesSecret reports whether a name suggests a secret. Case and word separators are ignored.
-func namesSecret(name string) bool {
+// NamesSecret reports whether a name suggests a secret. Case and word separators are ignored.
+func NamesSecret(name string) bool {
 	name = strings.NewReplacer("_", "", "-", "", ".", "").Replace(strings.ToLower(name))
 	within := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
 		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}

@@ -3,6 +3,7 @@ package files
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -22,7 +23,9 @@ type Program struct {
 	Name string `json:"name"` // unique on a machine: "kubernetes"
 	// Path is the binary's path: "/usr/local/bin/kubernetes". Its mode is 0755 and its owner root:root.
 	Path string `json:"path"`
-	// Blob is the digest ("sha256:…") of a zstd-compressed tar archive that contains one regular file, at Path.
+	// From is the binary's path in the blob, if it differs from Path.
+	From string `json:"from,omitempty"`
+	// Blob is the digest ("sha256:…") of a zstd-compressed tar archive that contains one regular file, at From or Path.
 	Blob string `json:"blob"`
 	// Content is the digest of the uncompressed archive. It is empty if the bundle does not provide it.
 	Content string `json:"content,omitempty"`
@@ -252,7 +255,7 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 	}
 	defer func() { _ = blob.Close() }()
 	r, err := openProgram(env.Decompressors, &resource.Counted{From: resource.Interruptible(ctx, blob),
-		What: "program " + p.Name, Total: p.Size, Env: env}, p.Path[1:])
+		What: "program " + p.Name, Total: p.Size, Env: env}, cmp.Or(p.From, p.Path)[1:])
 	if err != nil {
 		return fmt.Errorf("unpacking program %s: %w", p.Name, err)
 	}

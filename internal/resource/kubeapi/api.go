@@ -26,9 +26,12 @@ type API struct {
 // OfCluster marks the resources that embed API as belonging to the cluster.
 func (API) OfCluster() {}
 
+// KubeconfigPath returns Kubeconfig or its default.
+func (a API) KubeconfigPath() string { return cmp.Or(a.Kubeconfig, "/etc/kubernetes/admin.conf") }
+
 // Open connects to a ready API server. Use NotCreatedYet to check its error.
 func (a API) Open(ctx context.Context, env *resource.Env) (*kube.Client, error) {
-	b, err := resource.ReadFile(env, cmp.Or(a.Kubeconfig, "/etc/kubernetes/admin.conf"))
+	b, err := resource.ReadFile(env, a.KubeconfigPath())
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the kubeconfig for the Kubernetes API: %w", err)
 	}
