@@ -14,6 +14,7 @@ setups:
   docker: make bundles WITH=docker
   calico-crio: make bundles WITH=calico,cri-o
   crio-docker: make bundles WITH=cri-o,docker
+  helm: make bundles WITH=helm
   docker-registry: make bundles WITH=docker,registry
   older: make bundles && bin/kubewright bundle build --kubernetes v1.36.8
   oldest: make bundles && for v in v1.36.8 v1.35.12; do bin/kubewright bundle build --kubernetes $v; done
@@ -102,6 +103,10 @@ tests:
     needs: [bundles]
     covers: [internal/client/kube, internal/resource/kubeapi, internal/resource/manifest, internal/resource/workload,
       internal/component/manifests]
+  - name: helm
+    run: hack/with-programs.sh ./internal/resource/helm -run 'TestRealHelm|TestSubchartsMatchHelm'
+    needs: [helm]
+    covers: [internal/resource/helm, internal/resource/kubeapi]
   - name: registry-programs
     run: hack/with-programs.sh -race ./internal/host/registry
     needs: [docker-registry]

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -77,7 +78,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{},
-	manifest.Entry{}, manifest.Pruned{}, manifest.Trimmed{},
+	manifest.Entry{}, manifest.Pruned{}, manifest.Trimmed{}, helm.Release{}, helm.Removed{},
 	workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
 	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{}, kubenode.Leases{},
@@ -89,7 +90,7 @@ var resourceKinds = kindsOf[resource.Resource](
 )
 
 var probeKinds = kindsOf[resource.Probe](
-	reboot.Booted{}, kubenode.Rejoined{},
+	reboot.Booted{}, kubenode.Rejoined{}, helm.Ready{},
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
@@ -102,7 +103,7 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.ConflictsReport{}, kernel.DropRulesReport{},
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
-	kubenode.DrainsReport{}, kubenode.EvictionsReport{},
+	kubenode.DrainsReport{}, kubenode.EvictionsReport{}, helm.Report{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, kubenode.LeasesReport{}, kubenode.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},

@@ -1,0 +1,197 @@
+package helm
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// maxUnpacked limits the unpacked size of a chart with its subcharts, in bytes. Helm has the same limit.
+	maxUnpacked = 100 << 20
+	// maxDepth limits the nesting of subcharts.
+	maxDepth = 10
+)
+
+// chart holds the parts of a chart that Kubewright reads itself.
+type chart struct {
+	metadata
+	defaults  map[string]any
+	crds      []crdFile
+	subcharts []*chart
+	// digest covers the names and contents of the files, so it does not depend on how they were compressed.
+	digest string
+}
+
+// metadata holds fields of Chart.yaml.
+type metadata struct {
+	Name         string       `json:"name"`
+	Version      string       `json:"version"`
+	Dependencies []dependency `json:"dependencies"`
+}
+
+// title returns the name and version: "podinfo 6.9.0".
+func (m metadata) title() string { return m.Name + " " + m.Version }
+
+type dependency struct {
+	Name      string   `json:"name"`
+	Alias     string   `json:"alias"`
+	Condition string   `json:"condition"`
+	Tags      []string `json:"tags"`
+}
+
+// crdFile is a file in a chart's crds directory. Its path starts with the chart's name.
+type crdFile struct{ path, text string }
+
+// chartReader unpacks a chart and its subcharts within one size limit.
+type chartReader struct{ remaining int64 }
+
+// readChart parses a packaged chart.
+func readChart(archive []byte) (*chart, error) {
+	r := &chartReader{remaining: maxUnpacked}
+	files, err := r.unpack(archive)
+	if err != nil {
+		return nil, fmt.Errorf("unpacking the chart: %w", err)
+	}
+	return r.parse(files, 0)
+}
+
+// unpack returns the files of an archive by their paths below its top directory.
+func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
+	z, err := gzip.NewReader(bytes.NewReader(archive))
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{}
+	for t := tar.NewReader(z); ; {
+		h, err := t.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return files, nil
+		case err != nil:
+			return nil, err
+		case h.Size > r.remaining:
+			return nil, fmt.Errorf("it is larger than %d MiB", maxUnpacked>>20)
+		}
+		r.remaining -= h.Size
+		if _, name, nested := strings.Cut(h.Name, "/"); nested && h.Typeflag == tar.TypeReg {
+			content, err := io.ReadAll(t)
+			if err != nil {
+				return nil, err
+			}
+			files[path.Clean(name)] = bytes.TrimPrefix(content, []byte("\ufeff"))
+		}
+	}
+}
+
+func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) {
+	if depth > maxDepth {
+		return nil, fmt.Errorf("subcharts are nested more than %d levels deep", maxDepth)
+	}
+	if files["Chart.yaml"] == nil {
+		return nil, errors.New("the file Chart.yaml is missing")
+	}
+	c := &chart{}
+	for _, name := range []string{"Chart.yaml", "requirements.yaml"} { // charts for Helm 2 list dependencies separately
+		if err := yaml.Unmarshal(files[name], &c.metadata); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if err := yaml.Unmarshal(files["values.yaml"], &c.defaults); err != nil {
+		return nil, fmt.Errorf("values.yaml: %w", err)
+	}
+	subcharts := map[string]map[string][]byte{}
+	sum := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		_, _ = fmt.Fprintf(sum, "%q %x\n", name, sha256.Sum256(files[name])) // writing to a hash never fails
+		top, below, _ := strings.Cut(name, "/")
+		entry, inner, isDirectory := strings.Cut(below, "/")
+		extension := strings.ToLower(path.Ext(name))
+		switch {
+		case top == "crds" && slices.Contains([]string{".yaml", ".yml", ".json"}, extension):
+			c.crds = append(c.crds, crdFile{c.Name + "/" + name, string(files[name])})
+		case top != "charts" || strings.IndexAny(entry, "_.") == 0: // Helm ignores such subcharts
+		case isDirectory:
+			if subcharts[entry] == nil {
+				subcharts[entry] = map[string][]byte{}
+			}
+			subcharts[entry][inner] = files[name]
+		case extension == ".tgz":
+			unpacked, err := r.unpack(files[name])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			subcharts[entry] = unpacked
+		}
+	}
+	c.digest = resource.HashDigest(sum)
+	for _, entry := range slices.Sorted(maps.Keys(subcharts)) {
+		sub, err := r.parse(subcharts[entry], depth+1)
+		if err != nil {
+			return nil, fmt.Errorf("charts/%s: %w", entry, err)
+		}
+		c.subcharts = append(c.subcharts, sub)
+	}
+	return c, nil
+}
+
+// enabledCRDs returns the crds directories of a chart and of the subcharts that the values enable. Helm has no command
+// for this: "helm show crds" ignores the values, and "helm template" fails for charts that need a cluster.
+func (c *chart) enabledCRDs(values map[string]any) []crdFile {
+	values = overlay(c.defaults, values)
+	files := slices.Clone(c.crds)
+	for _, sub := range c.subcharts {
+		uses := slices.DeleteFunc(slices.Clone(c.Dependencies), func(d dependency) bool { return d.Name != sub.Name })
+		if len(uses) == 0 {
+			uses = []dependency{{Name: sub.Name}}
+		}
+		for _, d := range uses {
+			key := cmp.Or(d.Alias, d.Name)
+			given, _ := values[key].(map[string]any)
+			inherited := map[string]any{}
+			for _, name := range []string{"global", "tags"} {
+				if v, ok := values[name]; ok {
+					inherited[name] = v
+				}
+			}
+			subValues := overlay(overlay(sub.defaults, given), inherited)
+			if d.enabled(overlay(values, map[string]any{key: subValues})) {
+				files = append(files, sub.enabledCRDs(subValues)...)
+			}
+		}
+	}
+	return files
+}
+
+// enabled evaluates a dependency as Helm does: the first condition that is set decides. Without one, the dependency is
+// enabled unless one of its tags is false and none is true.
+func (d dependency) enabled(values map[string]any) bool {
+	for condition := range strings.SplitSeq(strings.TrimSpace(d.Condition), ",") {
+		if on, set := lookUp(values, strings.Split(condition, ".")...).(bool); set {
+			return on
+		}
+	}
+	enabled := true
+	for _, tag := range d.Tags {
+		switch lookUp(values, "tags", tag) {
+		case true:
+			return true
+		case false:
+			enabled = false
+		}
+	}
+	return enabled
+}

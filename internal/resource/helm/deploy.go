@@ -1,0 +1,114 @@
+package helm
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// maxHistory is the number of revisions that are kept of a release.
+const maxHistory = 5
+
+// command returns the helm command for an installation or an upgrade.
+func (r Release) command(a action, want desired, hide redactor) command {
+	cmd := command{verb: string(a), namespace: r.Namespace, release: r.Name, archive: r.Archive,
+		values: asJSON(want.values), limit: r.Timeout + extraTime, redactor: hide,
+		flags: []string{"--server-side=true", "--force-conflicts", "--skip-crds", "--timeout=" + r.Timeout.String()}}
+	if a == install {
+		cmd.flags = append(cmd.flags, "--replace") // reuses the name of a failed release, and deletes nothing
+	} else {
+		// Without --reset-values, Helm would reuse the previous values if there are none.
+		cmd.flags = append(cmd.flags, "--reset-values", "--history-max="+strconv.Itoa(maxHistory))
+	}
+	return cmd
+}
+
+// deploy creates a revision. No other helm may be working on the release.
+func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, h history, a action,
+	want desired) error {
+	stored, err := readLastSuccess(ctx, c, h)
+	if err != nil {
+		return err
+	}
+	if h.latest().status().unfinished() {
+		if err := editRevision(ctx, c, h.latest(), edit{failure: "Interrupted; resumed by Kubewright"}); err != nil {
+			return err
+		}
+	}
+	cmd := r.command(a, want, r.redactor(want, stored))
+	if a == install {
+		flags, err := r.prepareInstall(ctx, c, h)
+		if err != nil {
+			return kubeapi.MarkTransient(err)
+		}
+		cmd.flags = append(cmd.flags, flags...)
+	}
+	labels := with(r.claim(env.Kernel.Now().Add(cmd.limit)), map[string]string{ChartLabel: r.Name,
+		digestLabel: want.digest, revisionLabel: strconv.Itoa(h.latest().number() + 1)})
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		cmd.flags = append(cmd.flags, "--labels="+key+"="+labels[key])
+	}
+	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", a, r.Name, kube.OneLine(want.chart.title())))
+	if _, err := r.run(ctx, env, c, cmd); err != nil {
+		return fmt.Errorf("%w%s", err, r.explainFailure(ctx, env, c, h.latest().number()+1, cmd.redactor))
+	}
+	return nil
+}
+
+// prepareInstall limits the history, which "helm install" does not, and returns the flag for a missing namespace.
+// Helm would also label a namespace that exists.
+func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) (flags []string, err error) {
+	for _, old := range h[:max(0, len(h)-maxHistory+1)] {
+		if err := c.Delete(ctx, old.ref()); err != nil {
+			return nil, fmt.Errorf("deleting %s: %w", old.ref(), err)
+		}
+	}
+	if _, err = c.Get(ctx, kube.NamespaceRef(r.Namespace)); kube.IsNotFound(err) {
+		return []string{"--create-namespace"}, nil
+	}
+	return nil, err
+}
+
+// explainFailure returns a suffix for helm's error, with details from the failed revision that helm omits: the template
+// of a rejected object, and the reason why a hook's Job is not complete. It returns "" if there are none.
+func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.Client, number int,
+	hide redactor) string {
+	h, err := readHistory(ctx, c, r.Namespace, r.Name)
+	if err != nil || h.latest().number() != number {
+		return ""
+	}
+	rec, err := readRecord(ctx, c, h.latest())
+	if err != nil {
+		return ""
+	}
+	var details []string
+	objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, rec.Manifest)
+	for _, o := range objects {
+		if strings.Contains(rec.Info.Description, o.GetNamespace()+"/"+o.GetName()+" "+o.GroupVersionKind().String()) {
+			details = append(details, o.name()+" comes from "+o.source)
+		}
+	}
+	for _, hook := range rec.Hooks {
+		if phase := hook.LastRun.Phase; phase == "" || phase == "Succeeded" {
+			continue
+		}
+		details = append(details, "the hook comes from "+kube.OneLine(hook.Path))
+		objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, hook.Manifest)
+		if ready, _ := workload.CheckReady(ctx, env, c, refsOf(objects)); ready.Why != "" {
+			details = append(details, hide.text(ready.Why))
+		}
+	}
+	if len(details) == 0 {
+		return ""
+	}
+	return "; " + strings.Join(words.Truncate(details, kubeapi.MaxNames), "; ")
+}

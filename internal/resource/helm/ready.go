@@ -1,0 +1,145 @@
+package helm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+// checkTime limits one check of a release.
+const checkTime = 15 * time.Second
+
+// Entry identifies the release of an entry in the cluster file.
+type Entry struct {
+	Name      string `json:"name"`
+	Namespace string `json:"namespace"`
+}
+
+// readiness is the state of a release.
+type readiness struct {
+	phase application.Phase
+	workload.Readiness
+}
+
+// check reads the release's newest revision and its workloads.
+func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (readiness, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	h, err := readHistory(ctx, c, e.Namespace, e.Name)
+	if err != nil {
+		return readiness{}, err
+	}
+	latest := h.latest()
+	if !latest.managed() || latest.status() == uninstalled {
+		return readiness{application.NotApplied, workload.Readiness{Why: "the release is not installed"}}, nil
+	}
+	stored, err := readRecord(ctx, c, latest)
+	if err != nil {
+		return readiness{}, err
+	}
+	hide := stored.redactor().sparing(e.Name, e.Namespace)
+	if latest.status() != deployed {
+		why := fmt.Sprintf("revision %d has the status %s: %s", latest.number(), kube.OneLine(string(latest.status())),
+			shorten(hide.message(stored.Info.Description)))
+		return readiness{application.Failed, workload.Readiness{Why: why}}, nil
+	}
+	objects, err := releaseObjects(ctx, c, e.Namespace, e.Name, stored.Manifest)
+	if err != nil {
+		return readiness{}, err
+	}
+	ready, err := workload.CheckReady(ctx, env, c, refsOf(objects))
+	if ready.Why == "" {
+		return readiness{phase: application.Ready}, err
+	}
+	for _, o := range objects {
+		hide = hide.sparing(o.name())
+	}
+	ready.Why = hide.text(ready.Why)
+	return readiness{application.NotReady, ready}, err
+}
+
+func refsOf(objects []object) []kube.Ref {
+	var refs []kube.Ref
+	for _, o := range objects {
+		refs = append(refs, o.ref())
+	}
+	return refs
+}
+
+// Ready checks that a release is deployed and that its workloads are rolled out.
+type Ready struct {
+	API kubeapi.API `json:"api"`
+	Entry
+	Timeout time.Duration `json:"-"`
+}
+
+// ID is named like that of the Release.
+func (p Ready) ID() resource.ID { return resource.ID{Kind: "release-ready", Name: p.Follows().Name} }
+
+// Follows returns the ID of the Release.
+func (p Ready) Follows() resource.ID { return Release{Name: p.Name, Namespace: p.Namespace}.ID() }
+
+// Takes returns the entry's timeout.
+func (p Ready) Takes() time.Duration { return p.Timeout }
+
+// Check returns Kubernetes' reason for the first workload that is not ready. It returns an error if a Job has failed.
+func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
+	c, err := p.API.Open(ctx, env)
+	if err != nil {
+		return kubeapi.RetryProbe(ctx, err)
+	}
+	r, err := p.check(ctx, env, c)
+	switch {
+	case err != nil:
+		return kubeapi.RetryProbe(ctx, err)
+	case r.Failed:
+		return "", errors.New(r.Why)
+	}
+	return r.Why, nil
+}
+
+// Escalation only gives advice, because the workloads are the user's.
+func (p Ready) Escalation(string) resource.Escalation {
+	return resource.Escalation{Advice: fmt.Sprintf("Check the values of chart %s, or raise its timeout. For details, "+
+		"run: kubectl --namespace %s get pods,events", p.Name, p.Namespace)}
+}
+
+// Report describes the releases of the cluster file, as a list of application.State.
+type Report struct {
+	API     kubeapi.API `json:"api"`
+	Entries []Entry     `json:"entries"`
+}
+
+// ID is the same for all clusters.
+func (Report) ID() resource.ID { return resource.ID{Kind: "releases", Name: "cluster"} }
+
+// Look checks several releases at a time.
+func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := r.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	states := make([]application.State, len(r.Entries))
+	var g errgroup.Group
+	g.SetLimit(comparisonsAtOnce)
+	for i, e := range r.Entries {
+		g.Go(func() error {
+			found, err := e.check(ctx, env, c)
+			if err != nil {
+				found.phase, found.Why = application.Unknown, kube.OneLine(err.Error())
+			}
+			states[i] = application.State{Name: e.Name, Phase: found.phase, Why: found.Why}
+			return nil
+		})
+	}
+	return states, g.Wait()
+}

@@ -1,0 +1,175 @@
+package helm
+
+import (
+	"encoding/base64"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// hiddenChanged is the placeholder for a hidden value that differs from the old hidden value.
+	hiddenChanged = "(changed, not shown)"
+	// shortValue is the length in bytes below which a value is hidden only where it fills a whole field. Hiding such a
+	// value within other text would make the text unreadable, and would reveal the value.
+	shortValue = 4
+)
+
+// redactor hides a release's values in text that was rendered from them. It does not recognize a value that a template
+// has transformed, except by quoting or Base64.
+type redactor struct {
+	texts []string
+}
+
+// newRedactor returns a redactor for the strings in the given sets of values. It spares the names of images, without
+// which a failed pull cannot be explained, and the chart's defaults. Strings and numbers whose names suggest a secret
+// are always hidden.
+func newRedactor(defaults map[string]any, values ...map[string]any) redactor {
+	found := map[string]bool{}
+	for _, v := range values {
+		collect(found, nil, v, defaults)
+	}
+	return redactor{slices.Sorted(maps.Keys(found))}
+}
+
+// collect adds the forms in which the values at and below a path can appear in text.
+func collect(found map[string]bool, path []string, value, byDefault any) {
+	secret := len(path) > 0 && resource.NamesSecret(path[len(path)-1])
+	switch v := value.(type) {
+	case map[string]any:
+		for key, item := range v {
+			name := key
+			if variable, ok := v["name"].(string); ok && key == "value" { // an environment variable
+				name = variable
+			}
+			collect(found, append(slices.Clip(path), name), item, lookUp(byDefault, key))
+		}
+	case []any:
+		for _, item := range v {
+			collect(found, path, item, nil)
+		}
+	case float64:
+		if secret {
+			addForms(found, strconv.FormatFloat(v, 'f', -1, 64))
+			addForms(found, strconv.FormatFloat(v, 'g', -1, 64)) // templates print large numbers this way
+		}
+	case string:
+		if secret || byDefault != value && !namesImage(path) {
+			addForms(found, v)
+		}
+	}
+}
+
+// namesImage reports whether a path is the conventional one for an image's name or a part of it.
+func namesImage(path []string) bool {
+	n := len(path)
+	return n > 0 && path[n-1] == "image" || n > 1 && path[n-2] == "image" &&
+		slices.Contains([]string{"registry", "repository", "name", "tag", "digest"}, path[n-1])
+}
+
+func addForms(found map[string]bool, value string) {
+	quoted := strconv.Quote(value)
+	forms := []string{quoted[1 : len(quoted)-1], base64.StdEncoding.EncodeToString([]byte(value))}
+	for _, form := range append(forms, strings.Split(value, "\n")...) {
+		if form = strings.TrimSpace(form); form != "" {
+			found[form] = true
+		}
+	}
+}
+
+// sparing returns a redactor that does not hide parts of the given names, which a plan shows anyway.
+func (r redactor) sparing(names ...string) redactor {
+	return redactor{slices.DeleteFunc(slices.Clone(r.texts), func(value string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, value) })
+	})}
+}
+
+// occurrences returns the ranges of a text that hold a value, or the part of it that remained when the text was
+// shortened with an ellipsis.
+func occurrences(s, value string) (ranges [][2]int) {
+	for _, i := range indexes(s, value) {
+		ranges = append(ranges, [2]int{i, i + len(value)})
+	}
+	for _, cut := range indexes(s, "…") {
+		rest := cut + len("…")
+		for n := shortValue; n < len(value); n++ {
+			if strings.HasSuffix(s[:cut], value[:n]) {
+				ranges = append(ranges, [2]int{cut - n, cut})
+			}
+			if strings.HasPrefix(s[rest:], value[len(value)-n:]) {
+				ranges = append(ranges, [2]int{rest, rest + n})
+			}
+		}
+	}
+	return ranges
+}
+
+// indexes returns all offsets at which a text contains another, which must not be empty.
+func indexes(s, part string) (found []int) {
+	for from := 0; ; from++ {
+		i := strings.Index(s[from:], part)
+		if i < 0 {
+			return found
+		}
+		from += i
+		found = append(found, from)
+	}
+}
+
+// text hides the values in a text.
+func (r redactor) text(s string) string {
+	hidden := make([]bool, len(s))
+	for _, value := range r.texts {
+		if s == value {
+			return resource.Hidden
+		}
+		if len(value) < shortValue {
+			continue
+		}
+		for _, at := range occurrences(s, value) {
+			for i := at[0]; i < at[1]; i++ {
+				hidden[i] = true
+			}
+		}
+	}
+	var b strings.Builder
+	for i := range len(s) {
+		switch {
+		case !hidden[i]:
+			b.WriteByte(s[i])
+		case i == 0 || !hidden[i-1]:
+			b.WriteString(resource.Hidden)
+		}
+	}
+	return b.String()
+}
+
+// message hides the values in an error message, but keeps the names and line numbers of templates.
+func (r redactor) message(s string) string {
+	var b strings.Builder
+	end := 0
+	for _, m := range regexp.MustCompile(`[\w./-]+/(?:templates|crds)/[\w./-]+(?::\d+)*`).FindAllStringIndex(s, -1) {
+		b.WriteString(r.text(s[end:m[0]]) + s[m[0]:m[1]])
+		end = m[1]
+	}
+	return b.String() + r.text(s[end:])
+}
+
+// change hides the values in the old and new content of a field.
+func (r redactor) change(c resource.Change) resource.Change {
+	differed := c.Old != c.New
+	if c.Old, c.New = r.text(c.Old), r.text(c.New); differed && c.Old == c.New {
+		c.New = hiddenChanged
+	}
+	c.Lines = slices.Clone(c.Lines)
+	for i, line := range c.Lines {
+		if line != "" && line[0] != '@' {
+			c.Lines[i] = line[:1] + r.text(line[1:])
+		}
+	}
+	return c
+}

@@ -1,0 +1,64 @@
+package helm
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// overlay merges two sets of values without modifying them. Maps are merged, and other values of top replace those of
+// base.
+func overlay(base, top map[string]any) map[string]any {
+	merged := map[string]any{}
+	maps.Copy(merged, base)
+	for key, v := range top {
+		below, _ := base[key].(map[string]any)
+		if above, ok := v.(map[string]any); ok {
+			v = overlay(below, above)
+		}
+		merged[key] = v
+	}
+	return merged
+}
+
+// lookUp returns the value at a path, or nil if there is none.
+func lookUp(v any, path ...string) any {
+	for _, key := range path {
+		m, _ := v.(map[string]any)
+		v = m[key]
+	}
+	return v
+}
+
+// valueChanges names the values that differ, without their content. A list counts as one value, as it does for Helm.
+func valueChanges(path string, old, updated map[string]any) []resource.Change {
+	var changes []resource.Change
+	for _, key := range slices.Sorted(maps.Keys(sets.KeySet(old).Union(sets.KeySet(updated)))) {
+		a, inOld := old[key]
+		b, inNew := updated[key]
+		if inOld == inNew && reflect.DeepEqual(a, b) {
+			continue
+		}
+		c := resource.Change{What: path + "." + kube.OneLine(key)}
+		oldMap, wasMap := a.(map[string]any)
+		newMap, isMap := b.(map[string]any)
+		switch {
+		case (wasMap || !inOld) && (isMap || !inNew) && len(oldMap)+len(newMap) > 0:
+			changes = append(changes, valueChanges(c.What, oldMap, newMap)...)
+			continue
+		case !inOld:
+			c.New = resource.Hidden
+		case !inNew:
+			c.Old = resource.Hidden
+		default:
+			c.Old, c.New = resource.Hidden, hiddenChanged
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
