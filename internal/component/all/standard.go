@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/component/charts"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
@@ -71,6 +72,7 @@ func (w Input) contents() component.List {
 		metricsserver.Component(),
 		runtime.CollectedComponent(),
 		manifests.Component(),
+		charts.Component(),
 		renewals.Component(),
 	}
 }

@@ -1,0 +1,125 @@
+// Package charts plans the Helm releases of the cluster file. It derives steps from the cluster model and the bundle
+// and performs no I/O.
+package charts
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/helm"
+)
+
+// The names of the steps that do not belong to one chart.
+const (
+	ProgramStep = "helm program"
+	RemovedStep = "removed charts"
+)
+
+// part is the name of the optional bundle part, and of its program.
+const part = "helm"
+
+// Steps returns a step for each chart, and the steps that install helm and uninstall removed charts. A chart that
+// cannot be applied gets a finding, and its release is left alone.
+func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
+	runner := helm.Runner{API: in.API, Host: in.Executor, Program: helm.ProgramPath}
+	program, bundled := bundledProgram(in)
+	removed := helm.Removed{Runner: runner, Keep: map[string]string{}}
+	for _, c := range in.Cluster.Charts {
+		removed.Keep[c.Name] = ""
+	}
+	if bundled {
+		spare := program
+		spare.Name, spare.Path = part+"-temporary", program.Path+".tmp"
+		removed.Spare = &spare
+	} else {
+		removed.BundleCommand = bundleCommand(in)
+	}
+	if bundled && len(in.Cluster.Charts) > 0 {
+		steps = append(steps, plan.Step{StepID: stepID(in, ProgramStep), Application: ProgramStep,
+			Resources: []resource.Resource{program}, Needs: []plan.Goal{component.Access}})
+	}
+	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
+	before := []plan.Condition{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
+	for _, s := range steps {
+		before = append(before, plan.After(s.StepID))
+	}
+	for _, c := range in.Cluster.Applications.Charts {
+		step := emptyStep(in, c)
+		if problem, found := obstacle(c, removed.BundleCommand); found {
+			step.Unavailable, findings = true, append(findings, problem)
+		} else {
+			removed.Keep[c.Name] = c.Namespace
+			step.Requires, step.Resources = slices.Clone(before), []resource.Resource{release(in, runner, c)}
+			step.Ensures = []resource.Probe{helm.Ready{API: in.API, Timeout: c.Wait,
+				Entry: helm.Entry{Name: c.Name, Namespace: c.Namespace}}}
+		}
+		steps = append(steps, step)
+	}
+	// Hooks need the Pod network. When the last chart is removed, helm stays until its release is uninstalled.
+	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep,
+		Resources: []resource.Resource{removed}, Needs: []plan.Goal{component.Access, component.Networked},
+		Replaces: []resource.ID{program.ID()}}), findings
+}
+
+func stepID(in component.Context, name string) plan.StepID {
+	return plan.StepID{Host: in.Executor, Name: name}
+}
+
+// bundledProgram returns the executor's helm. If the bundle has none, only the ID of the result is valid.
+func bundledProgram(in component.Context) (p files.Program, found bool) {
+	p, found = component.Program(in.BundleOf(*in.Cluster.Host(in.Executor)), part)
+	p.From, p.Path, p.Commands = p.Path, helm.ProgramPath, nil
+	return p, found
+}
+
+// bundleCommand returns the command that adds helm, and all other parts that the cluster needs, to the executor's
+// bundle.
+func bundleCommand(in component.Context) string {
+	parts := append(in.Cluster.OptionalComponents(), part)
+	slices.Sort(parts)
+	return in.BundleOf(*in.Cluster.Host(in.Executor)).Request(slices.Compact(parts)...).String()
+}
+
+// emptyStep returns a chart's step with its goals, but without resources.
+func emptyStep(in component.Context, c application.Chart) plan.Step {
+	step := plan.Step{StepID: stepID(in, "chart "+c.Name), Application: c.Name,
+		Needs:    []plan.Goal{component.Access, component.Networked, component.AddonsReady},
+		Provides: []plan.Goal{component.ApplicationReady(c.Name)}}
+	for _, name := range c.After {
+		step.Needs = append(step.Needs, component.ApplicationReady(name))
+	}
+	return step
+}
+
+// obstacle returns the finding that blocks a chart, if there is one. The argument addHelm is the command that adds helm
+// to the bundle, or "" if the bundle has it.
+func obstacle(c application.Chart, addHelm string) (f plan.Finding, found bool) {
+	f = plan.Finding{Application: c.Name, Blocks: true}
+	switch {
+	case c.Err != nil:
+		f.Message = c.Err.Error()
+	case addHelm != "":
+		f.Message, f.Remedy = "the bundle does not contain helm", "Add it with "+addHelm
+	case c.Archive == nil:
+		f.Message = "the chart has not been fetched"
+	default:
+		return plan.Finding{}, false
+	}
+	f.Message = "chart " + c.Name + ": " + f.Message
+	return f, true
+}
+
+func release(in component.Context, runner helm.Runner, c application.Chart) helm.Release {
+	r := helm.Release{Runner: runner, Name: c.Name, Namespace: c.Namespace, Archive: c.Archive, Values: c.MergedValues,
+		Timeout: c.Wait}
+	for _, other := range in.Cluster.Charts {
+		if other.Name != c.Name {
+			r.Others = append(r.Others, other.Name)
+		}
+	}
+	return r
+}

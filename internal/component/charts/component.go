@@ -1,0 +1,25 @@
+package charts
+
+import (
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Component returns the component for the user's Helm charts.
+func Component() component.Component {
+	return component.Component{Name: "charts", Steps: Steps, Applications: reports}
+}
+
+func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
+	if len(c.Charts) == 0 {
+		return nil
+	}
+	report := helm.Report{API: api}
+	for _, chart := range c.Charts {
+		report.Entries = append(report.Entries, helm.Entry{Name: chart.Name, Namespace: chart.Namespace})
+	}
+	return []resource.Report{report}
+}
