@@ -16,7 +16,7 @@ hosts:
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 
-## addons configures the components installed in the cluster: CoreDNS, metrics-server, and an optional DNS cache.
+## addons configures CoreDNS and metrics-server, and turns on a DNS cache, local storage, LoadBalancer addresses and an ingress controller.
 #addons:
 #  # coreDNS is the cluster DNS. Use it to set upstream servers or your own Corefile.
 #  coreDNS:
@@ -28,6 +28,26 @@ hosts:
 #    replicas: 2
 #    # upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's /etc/resolv.conf.
 #    upstream: []
+#  # ingress serves Ingress and Gateway API objects; off by default.
+#  ingress:
+#    # address is Traefik's address, from addons.loadBalancer.addresses. Set it to create DNS records in advance. By default, MetalLB chooses one.
+#    address: ""
+#    # enabled runs Traefik; false by default. It gets an address from addons.loadBalancer if that is set, and otherwise listens on ports 80 and 443 of every worker.
+#    enabled: false
+#    # extraArgs are further flags for Traefik, without the leading dashes, such as log.level: DEBUG.
+#    extraArgs: {}
+#    # replicas of Traefik behind a LoadBalancer Service, 1 to 100; 2 by default, or 1 with a single worker.
+#    replicas:
+#  # loadBalancer gives addresses to Services of type LoadBalancer; off by default.
+#  loadBalancer:
+#    # addresses lists free addresses in the nodes' subnet: single addresses, ranges such as 192.0.2.200-192.0.2.220, or CIDRs. MetalLB announces them in layer 2 mode. The add-on is off while the list is empty.
+#    addresses: []
+#  # localStorage provisions PersistentVolumes on the nodes' own disks; off by default.
+#  localStorage:
+#    # directory holds the volumes on each node; /opt/local-path-provisioner by default. A change affects only new volumes.
+#    directory: ""
+#    # enabled runs local-path-provisioner with the StorageClass local-path; false by default. It becomes the default class unless the cluster has one. A volume stays on one node, and its size is not enforced.
+#    enabled: false
 #  # metricsServer serves "kubectl top" and autoscalers.
 #  metricsServer:
 #    # disabled omits metrics-server, so that you can install your own metrics API; false by default.
@@ -160,6 +180,9 @@ hosts:
 #    generation:
 #  # validity is the lifetime of certificates, such as 8760h (default), which is one year.
 #  validity: "8760h"
+
+## charts lists Helm charts. A chart that is removed from this list is uninstalled.
+#charts: []
 
 ## cloudProvider is external for clusters with an external cloud controller manager; none by default.
 #cloudProvider: ""
@@ -348,6 +371,9 @@ hosts:
 #  maxPods: 110
 #  # systemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; none by default.
 #  systemReserved: {}
+
+## manifests lists your own Kubernetes objects. Objects that are removed from an entry are deleted, except Namespaces, CustomResourceDefinitions and volumes.
+#manifests: []
 
 ## monitoring lets Prometheus scrape etcd, kube-proxy, the scheduler and the controller manager; off by default.
 #monitoring:
