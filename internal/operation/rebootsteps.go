@@ -57,7 +57,7 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 	if !component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin {
 		p.rejoined = &kubenode.Rejoined{}
 		for _, w := range p.components.Rollouts(v.Cluster, kubeapi.API{}) {
-			if w.Kind == "DaemonSet" {
+			if w.Kind == "DaemonSet" && !w.SkipsNodes {
 				p.rejoined.DaemonSets = append(p.rejoined.DaemonSets, w.Namespace+"/"+w.Name)
 			}
 		}

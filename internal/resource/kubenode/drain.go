@@ -76,6 +76,8 @@ type PodToEvict struct {
 	SeveralBudgets bool `json:"severalBudgets,omitempty"`
 	// RejectedBy names what would reject the replacement of a system Pod: "webhook pods.example.com".
 	RejectedBy string `json:"rejectedBy,omitempty"`
+	// Volumes describes the PersistentVolumes that tie the Pod to the node: "pvc-1234 (claim default/data)".
+	Volumes []string `json:"volumes,omitempty"`
 }
 
 // Observe records DrainDetails. A missing or dead node is Absent.
@@ -110,9 +112,13 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
 			rejectedBy = e.refusal.By()
 		}
+		volumes, err := tiedVolumesOf(ctx, c, pod)
+		if err != nil {
+			return resource.Observed{}, err
+		}
 		details.Pods = append(details.Pods, PodToEvict{
 			Name: kube.NameOf(pod), Unmanaged: metav1.GetControllerOfNoCopy(pod) == nil, EmptyDir: hasEmptyDir(pod),
-			SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy,
+			SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy, Volumes: volumes,
 		})
 	}
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
@@ -130,13 +136,19 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	}
 	var move, alone, emptyDir, several []string
 	for _, pod := range details.Pods {
-		if pod.Unmanaged {
+		if len(pod.Volumes) > 0 {
+			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
+				Old: "uses volume " + words.Join(pod.Volumes, kubeapi.MaxNames) + " on this node",
+				New: "cannot run until the node is back in service"})
+		}
+		switch {
+		case pod.Unmanaged:
 			alone = append(alone, pod.Name)
-		} else {
+		case len(pod.Volumes) == 0:
 			move = append(move, pod.Name)
-			if pod.EmptyDir {
-				emptyDir = append(emptyDir, pod.Name)
-			}
+		}
+		if pod.EmptyDir && !pod.Unmanaged {
+			emptyDir = append(emptyDir, pod.Name)
 		}
 		if pod.RejectedBy != "" {
 			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
@@ -195,7 +207,11 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
-	return (&evictor{Drain: d}).wait(ctx, env)
+	e := &evictor{Drain: d, tied: map[string]bool{}}
+	for _, pod := range resource.DetailsOf[DrainDetails](before).Pods {
+		e.tied[pod.Name] = len(pod.Volumes) > 0
+	}
+	return e.wait(ctx, env)
 }
 
 // waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may

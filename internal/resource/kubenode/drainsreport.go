@@ -24,7 +24,7 @@ type DrainsReport struct {
 // ID is the same on every host.
 func (DrainsReport) ID() resource.ID { return resource.ID{Kind: "drains", Name: "cluster"} }
 
-// Look examines Pods and admission webhooks.
+// Look examines Pods, volumes and admission webhooks.
 func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
@@ -34,6 +34,11 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	if err != nil {
 		return nil, err
 	}
+	immovable, err := immovablePods(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	found = append(found, immovable...)
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
 		list, err := c.List(ctx, kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")
 		if err != nil {

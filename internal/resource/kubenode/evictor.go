@@ -33,6 +33,8 @@ const (
 // evictor holds the state of a drain in progress.
 type evictor struct {
 	Drain
+	// tied holds the names of the Pods that volumes tie to the node.
+	tied     map[string]bool
 	attempts map[types.UID]evictionAttempt
 	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
 	initial   map[types.UID]bool
@@ -109,6 +111,11 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 			l.why, l.remedy = explainTerminating(pod, unreachable, env.Kernel.Now())
 		} else if last, before := e.attempts[pod.UID]; before {
 			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
+			if e.tied[l.name] && kube.BudgetCause(last.refused) != "" {
+				l.why += "; its volume ties it to this node"
+				l.remedy = "Pods whose volumes are on this node cannot start elsewhere: relax their " +
+					"PodDisruptionBudget, or scale the workload down during the drain"
+			}
 		} else {
 			l.why = "was just scheduled"
 		}

@@ -46,7 +46,8 @@ func (n Absent) ID() resource.ID { return resource.ID{Kind: "node-absent", Name:
 func (Absent) Destructive() {}
 
 // Observe records whether the node is "registered" (yes or no), whether its kubelet last reported it as "ready", and
-// how many "pods" and "volumes" remain. The state is Absent if nothing remains.
+// how many "pods" and "volumes" remain. The state is Absent if nothing remains. It warns about PersistentVolumes that
+// are tied to the node.
 func (n Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := n.API.Open(ctx, env)
 	if n.API.NotCreatedYet(err) {
@@ -67,8 +68,9 @@ func (n Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			"volumes": fmt.Sprint(len(l.volumes))}}
 	if l.node != nil {
 		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(l.node))
+		o.Warning, o.Remedy, err = volumesWarning(ctx, c, n.Name)
 	}
-	return o, nil
+	return o, err
 }
 
 // Diff reports the deletion of the node, or of the objects left behind by a deleted node.
