@@ -38,6 +38,13 @@ type Rollout struct {
 	// DuringDrains accepts Pods that cannot be scheduled while an apply has a node cordoned. That node is uncordoned
 	// only after steps that wait for this probe.
 	DuringDrains bool `json:"duringDrains,omitempty"`
+	// Spread marks a Deployment whose Pods must not all run on one node. While a node is cordoned or unreachable, some
+	// may be unschedulable, provided that another is ready.
+	Spread bool `json:"spread,omitempty"`
+	// SkipsNodes marks a DaemonSet that does not run on every node.
+	SkipsNodes bool `json:"-"`
+	// Service, if not empty, names the workload's LoadBalancer Service, which must have an external address.
+	Service string `json:"service,omitempty"`
 }
 
 // roundTime is the time allowed per batch: the old Pod terminates, and the new Pod starts and runs for minReadySeconds.
@@ -97,6 +104,9 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	}
 	why := rolloutProgress(u, 0)
 	if why == "" {
+		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why != "" || err != nil {
+			return why, err
+		}
 		return p.recentCrash(ctx, env, c, read, u)
 	}
 	nodes, err := c.Nodes(ctx, read)
@@ -109,8 +119,12 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 		return "", nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {
-		if missing := toleratedMissing(p.Kind, nodes, pods); missing > 0 && rolloutProgress(u, missing) == "" {
-			return "", nil
+		missing := toleratedMissing(p.Kind, nodes, pods)
+		if p.Spread {
+			missing += awaitingNodes(nodes, pods)
+		}
+		if missing > 0 && rolloutProgress(u, missing) == "" {
+			return p.checkService(ctx, c, env.Kernel.Now())
 		}
 	}
 	return p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now()), nil

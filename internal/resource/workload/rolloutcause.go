@@ -35,6 +35,9 @@ func (p Rollout) Escalation(why string) resource.Escalation {
 			p.Namespace + " from it"}
 	case strings.Contains(why, portsTaken):
 		return resource.Escalation{Advice: "Move the Pods that hold the host ports to other ports or nodes"}
+	case strings.Contains(why, noAddress):
+		return resource.Escalation{Advice: "Check that MetalLB runs, and that addons.loadBalancer.addresses has a " +
+			"free address for the Service"}
 	case strings.Contains(why, failedCreate):
 		return resource.Escalation{Action: "make the controller retry creating the Pods",
 			Fix: RolloutRetried{p}, After: 10 * time.Second, Routine: true}

@@ -1,0 +1,28 @@
+package workload
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// awaitingNodes returns the number of unschedulable Pods, provided that a node is cordoned or unreachable and that
+// another Pod is ready. Otherwise it returns 0.
+func awaitingNodes(nodes []*corev1.Node, pods []*corev1.Pod) int64 {
+	away := func(node *corev1.Node) bool {
+		return node.Spec.Unschedulable || kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
+	}
+	serves := func(pod *corev1.Pod) bool { return kube.IsPodReady(pod) && pod.DeletionTimestamp == nil }
+	if !slices.ContainsFunc(nodes, away) || !slices.ContainsFunc(pods, serves) {
+		return 0
+	}
+	n := int64(0)
+	for _, pod := range pods {
+		if kube.PodCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable {
+			n++
+		}
+	}
+	return n
+}
