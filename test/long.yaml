@@ -87,6 +87,14 @@ tests:
     run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
     needs: [calico]
     covers: [network]
+  - name: add-on-releases
+    run: go test -count=1 -tags=programs ./internal/component/shared/addons -run TestUpstream
+    covers: [internal/component/addon, internal/component/shared/addons, distro]
+  - name: add-on-objects
+    run: hack/with-programs.sh ./internal/component/all -run TestAddonsWithAPIServer
+    needs: [bundles]
+    covers: [internal/component/addon, internal/component/shared/addons, internal/resource/addon,
+      internal/resource/kubeapi]
   - name: cross-build
     run: go test -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
     needs: [cross-tools]

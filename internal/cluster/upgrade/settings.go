@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/shared/addons"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -30,7 +31,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 		if b.Kubernetes != c.Bundle.Kubernetes { // the components check the current bundle themselves
 			s := bundle.NewSet(b)
 			list = slices.Concat(list, network.Lacking(c.Cluster, s), runtime.Lacking(c.Cluster, s),
-				registry.Lacking(c.Cluster, s))
+				registry.Lacking(c.Cluster, s), addons.Lacking(c.Cluster, s))
 		}
 	}
 	for _, b := range others {

@@ -21,6 +21,8 @@ func TestPortsPage(t *testing.T) {
 	var cases []component.Context
 	for _, more := range []string{
 		"",
+		"addons: {ingress: {enabled: true}}",
+		"addons: {loadBalancer: {addresses: [10.0.0.200]}}",
 		"network: {plugin: calico, calico: {typha: 1}}",
 		"network: {plugin: calico, calico: {encapsulation: ipip}}",
 		"- {name: e1, address: 10.0.0.31, roles: [etcd]}\netcd: {events: {hosts: [e1]}}\n" +

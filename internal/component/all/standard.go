@@ -6,8 +6,11 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
+	"github.com/kubewright/kubewright/internal/component/addon/localstorage"
+	"github.com/kubewright/kubewright/internal/component/addon/metallb"
 	"github.com/kubewright/kubewright/internal/component/addon/metricsserver"
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
+	"github.com/kubewright/kubewright/internal/component/addon/traefik"
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/backups"
@@ -27,6 +30,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/shared/addons"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/preflight"
@@ -70,6 +74,10 @@ func (w Input) contents() component.List {
 		network.Component(),
 		dns.Component(),
 		metricsserver.Component(),
+		localstorage.Component(),
+		metallb.Component(),
+		traefik.Component(),
+		addons.RemovalComponent(),
 		runtime.CollectedComponent(),
 		manifests.Component(),
 		charts.Component(),

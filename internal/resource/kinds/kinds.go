@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
@@ -79,6 +80,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{},
 	manifest.Entry{}, manifest.Pruned{}, manifest.Trimmed{}, helm.Release{}, helm.Removed{},
+	addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{}, addon.Removed{},
 	workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
 	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{}, kubenode.Leases{},

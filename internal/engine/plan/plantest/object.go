@@ -46,8 +46,12 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 		return new(rbacv1.ClusterRoleBinding)
 	},
 	// The Go types of these kinds are in separate modules.
-	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool"}:      func() any { return new(map[string]any) },
-	{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}: func() any { return new(map[string]any) },
+	{APIVersion: "metallb.io/v1beta1", Kind: "IPAddressPool"}:          func() any { return new(map[string]any) },
+	{APIVersion: "metallb.io/v1beta1", Kind: "L2Advertisement"}:        func() any { return new(map[string]any) },
+	{APIVersion: "gateway.networking.k8s.io/v1", Kind: "GatewayClass"}: func() any { return new(map[string]any) },
+	{APIVersion: "gateway.networking.k8s.io/v1", Kind: "Gateway"}:      func() any { return new(map[string]any) },
+	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool"}:           func() any { return new(map[string]any) },
+	{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}:      func() any { return new(map[string]any) },
 }
 
 // checkObject fails the test if an object has unknown fields, or sets a status, which only the cluster may do.

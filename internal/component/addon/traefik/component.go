@@ -1,0 +1,55 @@
+package traefik
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/addons"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+// Component returns the Traefik component.
+func Component() component.Component {
+	a := addons.Traefik()
+	return component.Component{
+		Name:     a.Name,
+		Steps:    Steps,
+		Ports:    ports,
+		Images:   component.On(runsOn, a.Images...),
+		Rollouts: rollouts,
+	}
+}
+
+func runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
+	return c.Addons.Ingress.Enabled && addons.RunsOn(c, h)
+}
+
+// ports returns Traefik's host ports. They must be free although Traefik does not listen on the host, because their
+// traffic is redirected to its Pod. With a pool, only IPVS needs firewall rules: it receives a Service's traffic on the
+// host, whereas the other proxy modes forward it.
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	switch c := in.Cluster; {
+	case !runsOn(c, h):
+		return nil
+	case !c.Addons.LoadBalancer.Enabled():
+		return []component.Port{component.TCP(80, "traefik"), component.TCP(443, "traefik")}
+	case c.KubeProxy.Mode == v1alpha1.IPVS:
+		return []component.Port{component.TCP(80, ""), component.TCP(443, "")}
+	}
+	return nil
+}
+
+func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
+	if !c.Addons.Ingress.Enabled {
+		return nil
+	}
+	r := workload.Rollout{API: api, Namespace: addons.Traefik().Namespace, Name: "traefik",
+		After: component.Prerequisites(c)}
+	if c.Addons.LoadBalancer.Enabled() {
+		r.Kind, r.Spread, r.Service = "Deployment", true, poolService
+	} else {
+		r.Kind, r.SkipsNodes, r.Rounds = "DaemonSet", true, workload.RoundsOf(len(addons.Nodes(c)))
+	}
+	return []workload.Rollout{r}
+}

@@ -1,0 +1,119 @@
+// Package traefik plans Traefik, which serves Ingress and Gateway API objects. It runs behind a LoadBalancer Service if
+// the cluster has an address pool, and otherwise on host ports. The package derives steps from the cluster model and
+// the bundle and performs no I/O.
+package traefik
+
+import (
+	_ "embed"
+	"net/netip"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/addons"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
+)
+
+var (
+	//go:embed upstream.yaml
+	upstream string
+	//go:embed traefik.yaml
+	commonManifest string
+	//go:embed deployment.yaml
+	deploymentManifest string
+	//go:embed budget.yaml
+	budgetManifest string
+	//go:embed daemonset.yaml
+	daemonSetManifest string
+	// podSpec continues the manifest of the Deployment or the DaemonSet.
+	//
+	//go:embed pod.yaml
+	podSpec string
+)
+
+// The Services of the two modes. They need different names, because a Service's loadBalancerClass cannot change.
+const (
+	poolService  = "traefik"
+	hostsService = "traefik-hosts"
+)
+
+// maxPublished is the limit of addresses in a Gateway's status.
+const maxPublished = 16
+
+// Steps returns the step that deploys Traefik, or the findings that block it.
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
+	return addons.Traefik().Steps(in, content)
+}
+
+func content(in component.Context) addons.Content {
+	image, _ := in.Bundle.Image("library/traefik")
+	c := addons.Content{Upstream: upstream, Versions: watchedVersions(), Rollouts: rollouts(in.Cluster, in.API),
+		Values: map[string]any{"image": image.Name, "tolerations": addons.Tolerations(in.Cluster)}}
+	if in.Cluster.Addons.LoadBalancer.Enabled() {
+		usePool(&c, in.Cluster)
+	} else {
+		useHostPorts(&c, in)
+	}
+	return c
+}
+
+// watchedVersions returns the version of each Gateway API kind that Traefik watches. It serves no Gateway unless it can
+// watch all of them.
+func watchedVersions() map[string]string {
+	const group = ".gateway.networking.k8s.io"
+	versions := map[string]string{"referencegrants" + group: "v1beta1"}
+	for _, plural := range []string{"gatewayclasses", "gateways", "httproutes", "grpcroutes", "tlsroutes",
+		"backendtlspolicies"} {
+		versions[plural+group] = "v1"
+	}
+	return versions
+}
+
+// usePool adds a Deployment behind a LoadBalancer Service.
+func usePool(content *addons.Content, c *cluster.Cluster) {
+	ingress, values := c.Addons.Ingress, content.Values
+	domains := min(2, ingress.Replicas, len(addons.Nodes(c)))
+	content.Manifest = commonManifest + "---\n" + deploymentManifest + podSpec
+	if domains > 1 { // on a single node, a budget would block every drain
+		content.Manifest += "---\n" + budgetManifest
+	}
+	values["args"], values["podSecurity"], values["httpHostPort"], values["httpsHostPort"] =
+		args(c, poolService), nil, nil, nil
+	values["replicas"], values["minDomains"], values["maxSkew"] = ingress.Replicas, domains, (ingress.Replicas+1)/2
+
+	// MetalLB assigns addresses only of the Service's IP families.
+	values["annotations"], values["ipFamilyPolicy"], values["ipFamilies"] = nil, nil, nil
+	dualStack := len(c.Network.ServiceRanges) > 1
+	address, err := netip.ParseAddr(ingress.Address)
+	if err != nil { // no address is set
+		if dualStack {
+			values["ipFamilyPolicy"] = "PreferDualStack"
+		}
+		return
+	}
+	values["annotations"] = map[string]string{"metallb.io/loadBalancerIPs": address.String()}
+	if dualStack {
+		family := "IPv6"
+		if address.Is4() {
+			family = "IPv4"
+		}
+		values["ipFamilyPolicy"], values["ipFamilies"] = "SingleStack", []string{family}
+	}
+}
+
+// useHostPorts adds a DaemonSet, and a Service that publishes the addresses of its nodes.
+func useHostPorts(content *addons.Content, in component.Context) {
+	values := content.Values
+	content.Manifest = commonManifest + "---\n" + daemonSetManifest + podSpec
+	values["args"], values["podSecurity"], values["httpHostPort"], values["httpsHostPort"] =
+		args(in.Cluster, hostsService), "privileged", 80, 443
+	published := addon.ServiceAddresses{API: in.API, Namespace: addons.Traefik().Namespace, Name: hostsService}
+	for _, h := range addons.Nodes(in.Cluster) {
+		// The address of an unreachable host may be unknown.
+		if address := cluster.NodeAddress(h); address != "" && len(published.Addresses) < maxPublished {
+			published.Addresses = append(published.Addresses, address)
+		}
+	}
+	content.After = []resource.Resource{published}
+}

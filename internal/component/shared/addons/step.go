@@ -1,0 +1,134 @@
+package addons
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+// Content holds the objects of an add-on.
+type Content struct {
+	// Upstream holds the YAML documents that were copied from the add-on's release. They are applied first.
+	Upstream string
+	// Manifest is a template for kubeapi.ObjectsOf, and Values fills it in.
+	Manifest string
+	Values   map[string]any
+	// Versions maps the names of CustomResourceDefinitions to the API version that the add-on reads.
+	Versions map[string]string
+	// SecretKey names the random value in each Secret.
+	SecretKey string
+	// Conflicts lists objects that exist only if the user has installed the same software.
+	Conflicts []kube.Ref
+	// After lists the resources that follow the objects.
+	After    []resource.Resource
+	Rollouts []workload.Rollout
+}
+
+// Steps returns the step that deploys the add-on, or the findings that block it. It returns neither if the add-on is
+// off, and then does not call content.
+func (a Addon) Steps(in component.Context, content func(component.Context) Content) ([]plan.Step, []plan.Finding) {
+	if !a.Enabled(in.Cluster.Addons) {
+		return nil, nil
+	}
+	if findings := a.lacking(in.Cluster, in.Bundle); len(findings) > 0 {
+		return nil, findings
+	}
+	c := content(in)
+	resources, err := a.resources(in.API, c)
+	if err != nil {
+		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+	}
+	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: a.Name},
+		Needs:    []plan.Goal{component.Access, component.NodeImages, component.Networked},
+		Provides: []plan.Goal{component.AddonsReady}, Resources: resources, Ensures: component.AsProbes(c.Rollouts),
+	}}, nil
+}
+
+// resources returns the check for other installations, the objects in order, and the resource that prunes all others.
+// ClusterRoles come first, as addon.Removed requires.
+func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error) {
+	upstream, err := a.upstreamObjects(api, c.Upstream)
+	if err != nil {
+		return nil, err
+	}
+	own, err := kubeapi.ObjectsOf(api, a.Component, c.Manifest, c.Values)
+	if err != nil {
+		return nil, err
+	}
+	var roles, namespaces, others []resource.Resource
+	var refs []kube.Ref
+	for _, o := range slices.Concat(upstream, own) {
+		var meta metav1.PartialObjectMetadata
+		if err := json.Unmarshal(o.Object, &meta); err != nil {
+			return nil, fmt.Errorf("reading the manifest of %s: %w", a.Name, err)
+		}
+		switch meta.Kind {
+		case "Namespace": // it may exist already, with the user's objects
+			namespaces = append(namespaces, o)
+			continue
+		case definitionKind:
+			others = append(others, addon.Definition{Object: o, Version: c.Versions[meta.Name]})
+			continue
+		case "ClusterRole":
+			roles = append(roles, o)
+		case "Secret":
+			others = append(others, addon.RandomSecret{Object: o, Key: c.SecretKey})
+		case "StorageClass":
+			others = append(others, addon.Class{Object: o, Annotations: []string{
+				"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}})
+		case "IngressClass":
+			others = append(others, addon.Class{Object: o,
+				Annotations: []string{"ingressclass.kubernetes.io/is-default-class"}})
+		default:
+			others = append(others, o)
+		}
+		refs = append(refs, kube.Ref{APIVersion: meta.APIVersion, Kind: meta.Kind, Namespace: meta.Namespace,
+			Name: meta.Name})
+	}
+	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
+		Image: path.Base(a.Images[0]), Objects: slices.Concat(refs, c.Conflicts)}
+	return slices.Concat([]resource.Resource{claim}, roles, namespaces, others, c.After,
+		[]resource.Resource{a.Pruner(api, refs)}), nil
+}
+
+const definitionKind = "CustomResourceDefinition"
+
+// upstreamObjects parses and labels YAML documents. They are not templates, because schemas contain dollar signs.
+// CustomResourceDefinitions get a component label of their own, so that the add-on never prunes them.
+func (a Addon) upstreamObjects(api kubeapi.API, text string) ([]kubeapi.Object, error) {
+	var objects []kubeapi.Object
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		var object map[string]any
+		if err := yaml.Unmarshal([]byte(document), &object); err != nil {
+			return nil, fmt.Errorf("reading the upstream objects of %s: %w", a.Name, err)
+		}
+		metadata, ok := object["metadata"].(map[string]any)
+		if !ok { // the licence comment
+			continue
+		}
+		owner := a.Component
+		if object["kind"] == definitionKind {
+			owner += "-definitions"
+		}
+		metadata["labels"] = map[string]string{kubeapi.ManagedByLabel: kubeapi.ManagedBy, kubeapi.ComponentLabel: owner}
+		o, err := kubeapi.NewObject(api, object)
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
+}

@@ -1,0 +1,155 @@
+//go:build programs
+
+package addons_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/yaml"
+)
+
+// The tests in this file check that each add-on's upstream.yaml matches the module that bundles are built from. -update
+// regenerates the files.
+
+func TestUpstreamLocalStorage(t *testing.T) {
+	m := download(t, "local-storage", "github.com/rancher/local-path-provisioner")
+	compare(t, "localstorage", "The service account and roles of deploy/local-path-storage.yaml of "+
+		"local-path-provisioner "+m.Version+".\nCopyright Rancher Labs, Inc.; Apache License 2.0.",
+		m.objects(t, "deploy/local-path-storage.yaml", "ServiceAccount", "Role", "ClusterRole", "RoleBinding",
+			"ClusterRoleBinding"))
+}
+
+func TestUpstreamMetalLB(t *testing.T) {
+	m := download(t, "metallb", "go.universe.tf/metallb")
+	objects := m.objects(t, "config/manifests/metallb-native.yaml", "CustomResourceDefinition", "ServiceAccount",
+		"Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ConfigMap")
+	for _, o := range objects {
+		// Only BGPPeer has two versions. Layer 2 mode does not use it, but MetalLB starts only if both are served.
+		unstructured.RemoveNestedField(o, "spec", "conversion")
+		if rules, ok := o["rules"].([]any); ok {
+			o["rules"] = slices.DeleteFunc(rules, func(rule any) bool {
+				group := rule.(map[string]any)["apiGroups"].([]any)[0]
+				return group == "admissionregistration.k8s.io" || group == "apiextensions.k8s.io" || group == "policy"
+			})
+		}
+	}
+	compare(t, "metallb", "The CRDs, roles and ConfigMap of config/manifests/metallb-native.yaml of MetalLB "+m.Version+
+		",\nwithout descriptions, the conversion webhook, and the rules for webhooks and PodSecurityPolicies.\n"+
+		"Copyright the MetalLB authors; Apache License 2.0.", objects)
+}
+
+func TestUpstreamTraefik(t *testing.T) {
+	traefik := download(t, "traefik", "github.com/traefik/traefik/v3")
+	gateway := download(t, "traefik", "sigs.k8s.io/gateway-api")
+	var rules []any
+	for _, file := range []string{"kubernetes-crd-rbac.yml", "kubernetes-gateway-rbac.yml"} {
+		for _, role := range traefik.objects(t, "docs/content/reference/dynamic-configuration/"+file, "ClusterRole") {
+			rules = append(rules, role["rules"].([]any)...)
+		}
+	}
+	role := map[string]any{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
+		"metadata": map[string]any{"name": "traefik"}, "rules": rules}
+	licence, err := os.ReadFile(filepath.Join(traefik.Dir, "LICENSE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	compare(t, "traefik", "The standard CRDs of Gateway API "+gateway.Version+", without descriptions.\n"+
+		"Copyright The Kubernetes Authors; Apache License 2.0.\n\n"+
+		"The ClusterRole has the rules of kubernetes-crd-rbac.yml and kubernetes-gateway-rbac.yml of Traefik "+
+		traefik.Version+":\n\n"+strings.TrimSpace(string(licence)),
+		append(gateway.objects(t, "config/crd/standard/*.yaml", "CustomResourceDefinition"), role))
+}
+
+type module struct{ Dir, Version string }
+
+// download returns the version of a module that a directory of distro requires.
+func download(t *testing.T, part, path string) (m module) {
+	t.Helper()
+	out, err := exec.Command("go", "mod", "download", "-C", "../../../../distro/"+part, "-json", path).Output()
+	if err := errors.Join(err, json.Unmarshal(out, &m)); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return m
+}
+
+// objects returns the objects of the given kinds in the module's files that match a pattern.
+func (m module) objects(t *testing.T, pattern string, kinds ...string) (objects []map[string]any) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(m.Dir, pattern))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no file matches %s: %v", pattern, err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for documents := utilyaml.NewYAMLToJSONDecoder(bytes.NewReader(text)); ; {
+			var o map[string]any
+			if err := documents.Decode(&o); errors.Is(err, io.EOF) {
+				break
+			} else if err != nil {
+				t.Fatalf("%s: %v", file, err)
+			}
+			if kind, _ := o["kind"].(string); slices.Contains(kinds, kind) {
+				objects = append(objects, o)
+			}
+		}
+	}
+	return objects
+}
+
+func removeDescriptions(value any) {
+	switch v := value.(type) {
+	case map[string]any:
+		if _, text := v["description"].(string); text {
+			delete(v, "description")
+		}
+		for _, field := range v {
+			removeDescriptions(field)
+		}
+	case []any:
+		for _, item := range v {
+			removeDescriptions(item)
+		}
+	}
+}
+
+// compare compares the upstream.yaml of an add-on's package with the credit and the objects.
+func compare(t *testing.T, dir, credit string, objects []map[string]any) {
+	t.Helper()
+	var want bytes.Buffer
+	for line := range strings.SplitSeq("Generated by "+t.Name()+".\n"+credit, "\n") {
+		want.WriteString(strings.TrimSpace("# "+line) + "\n")
+	}
+	for _, o := range objects {
+		delete(o, "status")
+		removeDescriptions(o)
+		text, err := yaml.Marshal(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want.WriteString("---\n" + string(text))
+	}
+	file := filepath.Join("../../addon", dir, "upstream.yaml")
+	if flag.Lookup("update").Value.String() == "true" {
+		if err := os.WriteFile(file, want.Bytes(), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want.Bytes()) {
+		t.Errorf("%s does not match the module (%v); regenerate it with -update", file, err)
+	}
+}

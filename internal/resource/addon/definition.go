@@ -1,0 +1,75 @@
+package addon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Definition manages a CustomResourceDefinition that other software may also install. It creates a missing definition
+// and updates one that it created. It leaves all others unchanged, and is never pruned.
+type Definition struct {
+	kubeapi.Object `json:"definition"`
+	// Version, if not empty, is the API version that the add-on reads: "v1". Definition warns if it is not served.
+	Version string `json:"version,omitempty"`
+}
+
+// The annotations that identify the release of a Gateway API definition.
+const (
+	releaseAnnotation = "gateway.networking.k8s.io/bundle-version"
+	channelAnnotation = "gateway.networking.k8s.io/channel"
+)
+
+// ID is named after the kind and name.
+func (k Definition) ID() resource.ID {
+	return resource.ID{Kind: "definition", Name: k.Object.ID().Name}
+}
+
+// Observe compares the definition as kubeapi.Object does, unless other software manages it.
+func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	want, live, err := readBoth(ctx, env, k.Object)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if live == nil || belongsTo(live, want.GetLabels()[kubeapi.ComponentLabel]) && !superseded(want, live) {
+		return k.Object.Observe(ctx, env)
+	}
+	o := resource.Observed{State: resource.Present}
+	if k.Version != "" && !serves(live, k.Version) {
+		o.Warning = fmt.Sprintf("%s was installed by other software and does not serve version %s, which an add-on "+
+			"needs", k.ID().Name, k.Version)
+		o.Remedy = "Upgrade that definition"
+		if release := want.GetAnnotations()[releaseAnnotation]; release != "" {
+			o.Remedy = "Upgrade Gateway API to " + release + ". Until then, Gateways do not work"
+		}
+	}
+	return o, nil
+}
+
+// superseded reports whether the live definition is from a later release or another channel of Gateway API. Applying
+// a release over Kubewright's definition keeps Kubewright's labels.
+func superseded(want, live *unstructured.Unstructured) bool {
+	wanted, installed := want.GetAnnotations(), live.GetAnnotations()
+	if channel := installed[channelAnnotation]; channel != "" && channel != wanted[channelAnnotation] {
+		return true
+	}
+	own, errOwn := version.ParseSemantic(wanted[releaseAnnotation])
+	other, errOther := version.ParseSemantic(installed[releaseAnnotation])
+	return errOwn == nil && errOther == nil && own.LessThan(other)
+}
+
+// serves reports whether a definition serves an API version.
+func serves(definition *unstructured.Unstructured, name string) bool {
+	field, _, _ := unstructured.NestedFieldNoCopy(definition.Object, "spec", "versions")
+	versions, _ := field.([]any)
+	return slices.ContainsFunc(versions, func(item any) bool {
+		v, _ := item.(map[string]any)
+		return v["name"] == name && v["served"] == true
+	})
+}
