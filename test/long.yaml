@@ -9,6 +9,7 @@ setups:
   quick-program: make build-quick
 
   bundles: make bundles
+  addons: make bundles WITH=helm,local-storage,metallb,traefik
   calico: make bundles WITH=calico
   crio: make bundles WITH=cri-o
   docker: make bundles WITH=docker
@@ -51,6 +52,11 @@ areas:
   endpoint: [internal/component/loadbalancer]
   network: [internal/component/network, internal/component/kubeproxy, internal/component/addon, distro/calico,
     distro/flannel, distro/coredns]
+  applications: [internal/component/addon, internal/component/charts, internal/component/manifests,
+    internal/resource/addon, internal/resource/helm, internal/resource/manifest, internal/resource/kubeapi,
+    internal/resource/workload, internal/resource/container, internal/cluster/application, internal/bundle/content,
+    distro/helm, distro/local-storage, distro/metallb, distro/traefik, test/e2e/addons_test.go,
+    test/e2e/origins_test.go, test/e2e/tutorial_test.go, test/e2e/testdata/greeter]
   runtime: [internal/component/runtime, internal/resource/container, distro/containerd, distro/cri-o, distro/docker]
   registry: [internal/host/registry, internal/component/registry, internal/component/loadbalancer, distro/registry,
     internal/host/command]
@@ -358,6 +364,17 @@ tests:
   - name: TestRegistryIsKept
     needs: [docker-registry]
     covers: [registry, test/e2e/registry_test.go]
+
+  # Add-ons, manifests and charts
+  - name: TestDayOne
+    needs: [addons]
+    covers: [applications, internal/bundle, internal/resource/kubenode, docs/first-application.md,
+      test/e2e/dayone_test.go]
+    timeout: 20m
+  - name: TestApplications
+    needs: [addons]
+    covers: [applications, engine, docs/first-application.md, test/e2e/applications_test.go, test/e2e/charts_test.go]
+    timeout: 20m
 
   # Settings
   - name: TestSettings

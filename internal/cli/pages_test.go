@@ -242,6 +242,42 @@ func TestExampleClusters(t *testing.T) {
 	}
 }
 
+// The tutorial shows each file of its example directory exactly, and no other YAML.
+func TestTutorialShowsItsFiles(t *testing.T) {
+	const dir = repository + "/docs/examples/first-application/"
+	var shown, stored []string
+	for _, c := range readPage(t, repository+"/docs/first-application.md").fenced {
+		if c.language == "yaml" {
+			shown = append(shown, c.text)
+		}
+	}
+	if err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		stored = append(stored, string(content))
+		if !strings.HasPrefix(string(content), "# "+strings.TrimPrefix(path, dir)+"\n") {
+			t.Errorf("%s does not start with a comment that names it", path)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(shown)
+	slices.Sort(stored)
+	if !slices.Equal(shown, stored) {
+		t.Errorf("the page shows\n%s\nbut %s has\n%s", strings.Join(shown, ""), dir, strings.Join(stored, ""))
+	}
+	content, err := os.ReadFile(dir + "cluster.yaml")
+	if err == nil {
+		_, err = v1alpha1.Parse("cluster.yaml", content)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // A translation contains the same commands as its original.
 func TestTranslationsHaveTheSameCommands(t *testing.T) {
 	commandLines := func(p page) []string {
