@@ -33,7 +33,7 @@ func TestInitWithArguments(t *testing.T) {
 		_, rest, _ := strings.Cut(out, "kubernetesVersion: v1.37.1\n")
 		got := ""
 		for l := range strings.Lines(rest) {
-			if l[0] != '#' && l != "hosts:\n" {
+			if l[0] != '#' && l != "\n" && l != "hosts:\n" {
 				got += l
 			}
 		}
