@@ -91,7 +91,10 @@ func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.
 		return ""
 	}
 	var details []string
-	objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, rec.Manifest)
+	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, rec.Manifest)
+	if err != nil {
+		details = append(details, err.Error())
+	}
 	for _, o := range objects {
 		if strings.Contains(rec.Info.Description, o.GetNamespace()+"/"+o.GetName()+" "+o.GroupVersionKind().String()) {
 			details = append(details, o.name()+" comes from "+o.source)

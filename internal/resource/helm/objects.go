@@ -1,6 +1,7 @@
 package helm
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -60,9 +61,9 @@ func (o object) failed(err error, hide redactor) string {
 func documents(text string) []string { return regexp.MustCompile(`(?m)^---[ \t]*`).Split(text, -1) }
 
 // parseObjects returns the objects in a YAML text. It flattens lists, and omits objects with a generated name, which
-// cannot be found again. Of duplicates it returns the last, because that one takes effect.
-func parseObjects(text, source, manager string) ([]object, error) {
-	var all []object
+// cannot be found again. Of duplicates it returns the last, because that one takes effect. If objects are invalid, it
+// returns the valid ones together with the first error.
+func parseObjects(text, source, manager string) (all []object, invalid error) {
 	index := map[kube.Ref]int{}
 	for _, document := range documents(text) {
 		if comment, found := strings.CutPrefix(strings.TrimSpace(document), "# Source: "); found {
@@ -70,8 +71,8 @@ func parseObjects(text, source, manager string) ([]object, error) {
 			source = kube.OneLine(path)
 		}
 		items, err := parseDocument(document)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", source, err)
+		if err != nil && invalid == nil {
+			invalid = fmt.Errorf("%s: %w", source, err)
 		}
 		for _, u := range items {
 			o := object{u, source, manager}
@@ -82,10 +83,10 @@ func parseObjects(text, source, manager string) ([]object, error) {
 			index[o.ref()], all = len(all), append(all, o)
 		}
 	}
-	return all, nil
+	return all, invalid
 }
 
-func parseDocument(document string) ([]*unstructured.Unstructured, error) {
+func parseDocument(document string) (objects []*unstructured.Unstructured, invalid error) {
 	text, err := yaml.YAMLToJSON([]byte(document))
 	if err != nil { // the message may quote a secret
 		return nil, fmt.Errorf("invalid YAML%s", regexp.MustCompile(` line \d+`).FindString(err.Error()))
@@ -98,7 +99,6 @@ func parseDocument(document string) ([]*unstructured.Unstructured, error) {
 	if len(fields) > 0 && json.Unmarshal(fields["items"], &items) != nil {
 		items = []json.RawMessage{text}
 	}
-	var objects []*unstructured.Unstructured
 	for _, item := range items {
 		var head struct {
 			Metadata struct{ Name, GenerateName string }
@@ -108,19 +108,20 @@ func parseDocument(document string) ([]*unstructured.Unstructured, error) {
 		}
 		u, err := kubeapi.UserObject(item)
 		if err != nil {
-			return nil, err
+			invalid = cmp.Or(invalid, err)
+			continue
 		}
 		objects = append(objects, u)
 	}
-	return objects, nil
+	return objects, invalid
 }
 
 // releaseObjects returns the objects of a manifest as Helm applies them: with its marks, and in the release's namespace
-// unless they name another.
+// unless they name another. Like parseObjects, it returns the valid objects even if there is an error.
 func releaseObjects(ctx context.Context, c *kube.Client, namespace, name, manifest string) ([]object, error) {
 	objects, err := parseObjects(manifest, "the manifest", helmManager)
 	if err != nil {
-		return nil, fmt.Errorf("reading release %s: %w", name, err)
+		err = fmt.Errorf("reading release %s: %w", name, err)
 	}
 	for _, o := range objects {
 		o.SetLabels(with(o.GetLabels(), map[string]string{kubeapi.ManagedByLabel: "Helm"}))
@@ -129,7 +130,7 @@ func releaseObjects(ctx context.Context, c *kube.Client, namespace, name, manife
 		// An object of a kind that cannot be looked up fails later, when it is read or applied.
 		_ = o.place(ctx, c, namespace)
 	}
-	return objects, nil
+	return objects, err
 }
 
 // place gives the object the default namespace if it needs one, and removes the namespace of a cluster-scoped object.

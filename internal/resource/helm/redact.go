@@ -150,6 +150,9 @@ func (r redactor) text(s string) string {
 
 // message hides the values in an error message, but keeps the names and line numbers of templates.
 func (r redactor) message(s string) string {
+	if strings.Contains(s, "Kind=Secret") { // the API server quotes a value of the wrong type after "got"
+		s = regexp.MustCompile(`, got [^\n]*`).ReplaceAllString(s, "")
+	}
 	var b strings.Builder
 	end := 0
 	for _, m := range regexp.MustCompile(`[\w./-]+/(?:templates|crds)/[\w./-]+(?::\d+)*`).FindAllStringIndex(s, -1) {

@@ -31,6 +31,11 @@ func crd(group, description string) string {
 		group, description)
 }
 
+func claim(name, annotations string) string {
+	return fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, annotations: %s},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`, name, annotations)
+}
+
 // chartFiles returns a chart with generated content, and with a hook that never finishes if the value hook is set.
 func chartFiles() map[string]string {
 	return map[string]string{
@@ -123,6 +128,7 @@ func TestRealHelm(t *testing.T) {
 	}{
 		{"lifecycle", server.lifecycle}, {"crds", server.crds}, {"errors", server.errors}, {"killed", server.killed},
 		{"adoption", server.adoption}, {"uninstall", server.uninstall},
+		{"invalidsecret", server.invalidSecret},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })
 	}
@@ -284,6 +290,24 @@ func (s server) uninstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	contains(t, s.run(t, "kubectl --namespace uninstall get deployments,secrets"), "No resources found")
+}
+
+// Helm stores the manifest of a revision before the API server rejects it.
+func (s server) invalidSecret(t *testing.T) {
+	r, files := s.release(t, `{"pin": 246810}`), chartFiles()
+	files["templates/pin.yaml"] = `{apiVersion: v1, kind: Secret, metadata: {name: pin},
+ stringData: {pin: {{ .Values.pin }} }}`
+	files["templates/claim.yaml"] = claim("data", "{}")
+	r.Archive = helm.Pack(t, files)
+	err := r.Apply(t.Context(), s.env, resource.Observed{})
+	contains(t, err, "web/templates/pin.yaml: stringData.pin must be a string")
+	states, _ := helm.Report{API: r.API, Entries: []helm.Entry{{Name: r.Name, Namespace: r.Namespace}}}.
+		Look(t.Context(), s.env)
+	if text := fmt.Sprint(err, states); strings.Contains(text, "246810") {
+		t.Errorf("the Secret's data is shown: %s", text)
+	}
+	contains(t, s.plan(t, s.removal(t, r)), "this deletes PersistentVolumeClaim invalidsecret/data")
+	s.apply(t, s.removal(t, r))
 }
 
 func TestSubchartsMatchHelm(t *testing.T) {

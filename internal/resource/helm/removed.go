@@ -116,10 +116,8 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // effects describes the data that an uninstall deletes or leaves, as a suffix for a warning.
 func (o orphan) effects(ctx context.Context, c *kube.Client) (string, error) {
-	objects, err := releaseObjects(ctx, c, o.latest.Namespace, o.latest.release(), o.Manifest)
-	if err != nil {
-		return "", err
-	}
+	// A failed revision may contain objects that the API server rejected. They must not prevent the uninstall.
+	objects, _ := releaseObjects(ctx, c, o.latest.Namespace, o.latest.release(), o.Manifest)
 	var lost, left []string
 	for _, each := range objects {
 		claims, err := claimsOf(ctx, c, each)
