@@ -59,6 +59,15 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestUpgradeBase(t *testing.T) {
+	for revisions, want := range map[string]int{"": 0, "failed": 0, "superseded deployed failed": 2,
+		"superseded uninstalling": 2, "superseded failed pending-upgrade": 3, "superseded uninstalled": 0} {
+		if r, found := historyOf(revisions).upgradeBase(); r.number() != want || found != (want > 0) {
+			t.Errorf("%q: got revision %d, %t; want %d", revisions, r.number(), found, want)
+		}
+	}
+}
+
 func TestBusyUntil(t *testing.T) {
 	here, elsewhere, deadline := Runner{Host: "cp1"}, Runner{Host: "cp2"}, time.Unix(1000, 0)
 	for _, c := range []struct {

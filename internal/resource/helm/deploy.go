@@ -35,7 +35,7 @@ func (r Release) command(a action, want desired, hide redactor) command {
 // deploy creates a revision. No other helm may be working on the release.
 func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, h history, a action,
 	want desired) error {
-	stored, err := readLastSuccess(ctx, c, h)
+	stored, err := readBase(ctx, c, h)
 	if err != nil {
 		return err
 	}

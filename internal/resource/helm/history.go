@@ -105,6 +105,15 @@ func (h history) lastSuccess() (r revision, found bool) {
 	return revision{}, false
 }
 
+// upgradeBase returns the revision whose manifest an upgrade replaces. Helm uses the deployed revision, or the newest
+// one if an interrupted operation has left none deployed. It reports false if the release needs an installation.
+func (h history) upgradeBase() (r revision, found bool) {
+	if r, found = h.lastSuccess(); found && r.status() != deployed {
+		r = h.latest()
+	}
+	return r, found
+}
+
 // readHistory lists the revisions of a release without their content.
 func readHistory(ctx context.Context, c *kube.Client, namespace, name string) (history, error) {
 	return listRevisions(ctx, c, namespace, "name="+name)
@@ -153,6 +162,8 @@ type record struct {
 			Phase string `json:"phase"`
 		} `json:"last_run"`
 	} `json:"hooks"`
+	// otherValues holds the values of the other revisions that live objects may contain. Only readBase sets it.
+	otherValues []map[string]any
 }
 
 // redactor returns a redactor for the record's values.
@@ -164,12 +175,27 @@ func readRecord(ctx context.Context, c *kube.Client, r revision) (rec record, er
 	return rec, err
 }
 
-// readLastSuccess reads the content of the newest successful revision. It returns the zero record if there is none.
-func readLastSuccess(ctx context.Context, c *kube.Client, h history) (record, error) {
-	if r, found := h.lastSuccess(); found {
-		return readRecord(ctx, c, r)
+// readBase reads the content of the upgrade base, which is empty if there is none. It adds the values of the other
+// revisions since the last success, because a failed revision may have changed some objects.
+func readBase(ctx context.Context, c *kube.Client, h history) (rec record, err error) {
+	base, found := h.upgradeBase()
+	if found {
+		if rec, err = readRecord(ctx, c, base); err != nil {
+			return record{}, err
+		}
 	}
-	return record{}, nil
+	success, _ := h.lastSuccess()
+	for _, r := range h {
+		if r.number() < success.number() || r.Name == base.Name {
+			continue
+		}
+		other, err := readRecord(ctx, c, r)
+		if err != nil {
+			return record{}, err
+		}
+		rec.otherValues = append(rec.otherValues, other.Values)
+	}
+	return rec, nil
 }
 
 func readContent(ctx context.Context, c *kube.Client, r revision, into any) error {

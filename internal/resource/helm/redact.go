@@ -73,7 +73,9 @@ func namesImage(path []string) bool {
 
 func addForms(found map[string]bool, value string) {
 	quoted := strconv.Quote(value)
-	forms := []string{quoted[1 : len(quoted)-1], base64.StdEncoding.EncodeToString([]byte(value))}
+	inJSON := string(asJSON(value))
+	forms := []string{quoted[1 : len(quoted)-1], inJSON[1 : len(inJSON)-1], strings.ReplaceAll(value, "'", "''"),
+		base64.StdEncoding.EncodeToString([]byte(value))}
 	for _, form := range append(forms, strings.Split(value, "\n")...) {
 		if form = strings.TrimSpace(form); form != "" {
 			found[form] = true

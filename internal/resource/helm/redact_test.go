@@ -17,6 +17,7 @@ greeting: hunter2
 word: templates
 release: shop
 short: ab
+phrase: "it's a&b"
 pinToken: 12345678
 replicas: 3000
 image: {repository: example.com/web, pullPassword: letmein}
@@ -26,6 +27,7 @@ text: "first line\nsecond \"line\""`)).sparing("shop")
 		"url=hunter2@db":                         "url=(not shown)@db",
 		"aHVudGVyMg==":                           "(not shown)",
 		"standard changeme":                      "standard (not shown)",
+		`"it's a\u0026b" 'it''s a&b'`:            `"(not shown)" '(not shown)'`,
 		"ab":                                     "(not shown)",
 		"about shop, 3000":                       "about shop, 3000",
 		"1.2345678e+07 4711":                     "(not shown) (not shown)",

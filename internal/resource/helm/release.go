@@ -66,7 +66,8 @@ func (r Release) parse() (want desired, err error) {
 
 // redactor returns a redactor for the desired and the stored values.
 func (r Release) redactor(want desired, stored record) redactor {
-	return newRedactor(want.chart.defaults, want.values, stored.Values).sparing(r.Name, r.Namespace)
+	values := append([]map[string]any{want.values, stored.Values}, stored.otherValues...)
+	return newRedactor(want.chart.defaults, values...).sparing(r.Name, r.Namespace)
 }
 
 // Observe compares the release with the chart and the values, and its objects with the stored manifest. It records the
@@ -94,7 +95,7 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if len(h) > 0 {
 		state = resource.Present
 	}
-	stored, err := readLastSuccess(ctx, c, h)
+	stored, err := readBase(ctx, c, h)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -161,8 +162,8 @@ func (o *observation) addDifferences(differences []difference, hide redactor) er
 	return nil
 }
 
-// releaseChanges describes an installation or an upgrade without rendering the chart. The argument stored is the last
-// successful revision, if there is one.
+// releaseChanges describes an installation or an upgrade without rendering the chart. The argument stored is the
+// result of readBase.
 func releaseChanges(h history, d decision, want desired, stored record) []resource.Change {
 	changes, latest := inputChanges(want, stored), h.latest()
 	switch {

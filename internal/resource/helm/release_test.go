@@ -129,6 +129,7 @@ func TestRealHelm(t *testing.T) {
 		{"lifecycle", server.lifecycle}, {"crds", server.crds}, {"errors", server.errors}, {"killed", server.killed},
 		{"adoption", server.adoption}, {"uninstall", server.uninstall},
 		{"invalidsecret", server.invalidSecret},
+		{"failedvalues", server.failedValues},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })
 	}
@@ -308,6 +309,18 @@ func (s server) invalidSecret(t *testing.T) {
 	}
 	contains(t, s.plan(t, s.removal(t, r)), "this deletes PersistentVolumeClaim invalidsecret/data")
 	s.apply(t, s.removal(t, r))
+}
+
+// A revision that fails in a hook has already written its values into the Deployment.
+func (s server) failedValues(t *testing.T) {
+	for _, hook := range []string{"post-install", "post-upgrade"} {
+		r := s.release(t, `{"hook": "`+hook+`", "word": "`+password+`"}`)
+		r.Timeout = time.Second
+		contains(t, r.Apply(t.Context(), s.env, resource.Observed{}), "Job failedvalues/hook is not complete")
+		r = s.release(t, "")
+		contains(t, s.plan(t, r), "---word=(not shown)")
+		s.apply(t, r)
+	}
 }
 
 func TestSubchartsMatchHelm(t *testing.T) {
