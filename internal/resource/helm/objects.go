@@ -27,6 +27,9 @@ const (
 	namespaceAnnotation = "meta.helm.sh/release-namespace"
 )
 
+// policyAnnotation protects an object from deletion by Helm if its value is "keep".
+const policyAnnotation = "helm.sh/resource-policy"
+
 // object is an object from a chart.
 type object struct {
 	*unstructured.Unstructured
@@ -47,9 +50,9 @@ func (o object) sameAs(other object) bool {
 		o.GetNamespace() == other.GetNamespace() && o.GetName() == other.GetName()
 }
 
-// kept reports whether Helm leaves the object in the cluster when it is no longer part of a release.
+// kept reports whether an uninstall leaves the object in the cluster.
 func (o object) kept() bool {
-	return strings.EqualFold(strings.TrimSpace(o.GetAnnotations()["helm.sh/resource-policy"]), "keep")
+	return strings.EqualFold(strings.TrimSpace(o.GetAnnotations()[policyAnnotation]), "keep")
 }
 
 // failed describes a failed request for the object, without its secrets.

@@ -68,7 +68,7 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 		p.changes = append(p.changes, d.changes(hide)...)
 	}
 	for _, o := range old {
-		if slices.ContainsFunc(objects, o.sameAs) || o.kept() {
+		if slices.ContainsFunc(objects, o.sameAs) || !upgradeDeletes(ctx, c, o) {
 			continue
 		}
 		p.changes = append(p.changes, resource.Change{What: o.name(), Old: "present", New: "absent",
@@ -78,6 +78,16 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 		}
 	}
 	return p
+}
+
+// upgradeDeletes reports whether an upgrade may delete an object that has left the chart. Unlike an uninstall, it takes
+// the resource policy from the live object, and accepts only the exact word.
+func upgradeDeletes(ctx context.Context, c *kube.Client, o object) bool {
+	live, err := c.Get(ctx, o.ref())
+	if err != nil {
+		return !kube.IsNotFound(err)
+	}
+	return live.GetAnnotations()[policyAnnotation] != "keep"
 }
 
 // render returns the objects that a helm command would apply.
@@ -115,13 +125,35 @@ func stableChanges(first, second []resource.Change) []resource.Change {
 	return stable
 }
 
+// lacksKind reports whether the preview failed because the API server does not serve a kind.
+func (p preview) lacksKind() bool {
+	return p.err != nil && strings.Contains(p.err.Error(), "no matches for kind")
+}
+
+// addRisk warns that an upgrade without a preview may delete the objects of the stored manifest that hold data.
+func (o *observation) addRisk(release string, objects []object) {
+	var losses []string
+	for _, each := range objects {
+		if loss := lossOf(each); loss != "" && !each.kept() {
+			losses = append(losses, loss)
+		}
+	}
+	if len(losses) > 0 {
+		o.warning = fmt.Sprintf("the upgrade of chart %s cannot be previewed, and deletes these objects if they have "+
+			"left the chart: %s", release, words.Join(losses, maxLosses))
+		o.remedy = protectData
+	}
+}
+
+const protectData = "Back up the data first, or annotate these objects with " + policyAnnotation + "=keep"
+
 // addPreview adds a preview to the plan. Its failures never block, because hooks and the entries that are applied
 // earlier may remove their cause.
 func (o *observation) addPreview(p preview) {
 	o.changes = append(o.changes, p.changes...)
 	var warnings []string
 	switch {
-	case p.err != nil && strings.Contains(p.err.Error(), "no matches for kind"):
+	case p.lacksKind():
 		o.note = cmp.Or(o.note, "the objects cannot be previewed until their CustomResourceDefinitions are installed")
 	case p.err != nil:
 		warnings = append(warnings, fmt.Sprintf("the dry run of chart %s failed: %v", p.release, p.err))
@@ -135,8 +167,7 @@ func (o *observation) addPreview(p preview) {
 	if len(p.lost) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the upgrade of chart %s deletes %s", p.release,
 			words.Join(p.lost, maxLosses)))
-		o.remedy = cmp.Or(o.remedy,
-			"Back up the data first, or annotate these objects with helm.sh/resource-policy=keep")
+		o.remedy = cmp.Or(o.remedy, protectData)
 	}
 	o.warning = strings.Join(warnings, "; ")
 }

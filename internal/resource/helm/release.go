@@ -113,8 +113,16 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err := o.addDifferences(differences, r.redactor(want, stored)); err != nil {
 		return resource.Observed{}, err
 	}
-	if d.action != repair && !h.latest().status().unfinished() && r.installed(env) {
-		o.addPreview(r.preview(ctx, env, c, d.action, want, stored))
+	// Helm refuses a dry run while a revision is unfinished.
+	unpreviewed := h.latest().status().unfinished()
+	if d.action != repair && !unpreviewed && r.installed(env) {
+		p := r.preview(ctx, env, c, d.action, want, stored)
+		o.addPreview(p)
+		unpreviewed = p.lacksKind()
+	}
+	if unpreviewed && h.latest().Labels[digestLabel] != want.digest { // otherwise an earlier plan covered this upgrade
+		objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest) // invalid objects hold no data
+		o.addRisk(r.Name, objects)
 	}
 	return o.observed(state), ctx.Err()
 }

@@ -130,6 +130,7 @@ func TestRealHelm(t *testing.T) {
 		{"adoption", server.adoption}, {"uninstall", server.uninstall},
 		{"invalidsecret", server.invalidSecret},
 		{"failedvalues", server.failedValues},
+		{"deletions", server.deletions},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })
 	}
@@ -321,6 +322,40 @@ func (s server) failedValues(t *testing.T) {
 		contains(t, s.plan(t, r), "---word=(not shown)")
 		s.apply(t, r)
 	}
+}
+
+func (s server) deletions(t *testing.T) {
+	r, files := s.release(t, ""), chartFiles()
+	files["templates/claims.yaml"] = claim("saved", "{}") + "\n---\n" + claim("lost", "{helm.sh/resource-policy: keep}")
+	files["templates/set.yaml"] = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {
+ persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {app: db}},
+ template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}}}}`
+	r.Archive = helm.Pack(t, files)
+	s.apply(t, r)
+
+	// Helm can preview neither a new kind nor a release that is pending.
+	const risk = "if they have left the chart: PersistentVolumeClaim deletions/saved, StatefulSet deletions/db with"
+	next, nextFiles := s.release(t, ""), chartFiles()
+	nextFiles["crds/thing.yaml"] = crd("c.example.com", "first")
+	nextFiles["templates/thing.yaml"] = "{apiVersion: c.example.com/v1, kind: Thing, metadata: {name: a}}"
+	next.Archive = helm.Pack(t, nextFiles)
+	contains(t, s.plan(t, next), risk)
+	hooked := r
+	hooked.Values = []byte(`{"hook": "pre-upgrade"}`)
+	s.interrupt(t, hooked, r.Namespace)()
+	next = s.release(t, "")
+	contains(t, s.plan(t, next), risk)
+	s.apply(t, r)
+
+	// The live annotations decide.
+	const kubectl = "kubectl --namespace deletions "
+	s.run(t, kubectl+"annotate pvc saved helm.sh/resource-policy=keep")
+	s.run(t, kubectl+"annotate pvc lost helm.sh/resource-policy-")
+	contains(t, s.plan(t, next),
+		"deletes PersistentVolumeClaim deletions/lost, StatefulSet deletions/db with its volume claims")
+	s.apply(t, next)
+	contains(t, s.run(t, kubectl+"get pvc -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}."),
+		"lost.")
 }
 
 func TestSubchartsMatchHelm(t *testing.T) {

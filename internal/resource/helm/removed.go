@@ -127,9 +127,8 @@ func (o orphan) effects(ctx context.Context, c *kube.Client) (string, error) {
 		namespaceGoes := slices.ContainsFunc(objects, func(n object) bool {
 			return n.ref() == kube.NamespaceRef(each.GetNamespace()) && !n.kept()
 		})
-		setDeletes := lookUp(each.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
 		switch {
-		case namespaceGoes || !each.kept() && (each.GetKind() == claimKind || setDeletes):
+		case namespaceGoes || !each.kept() && (each.GetKind() == claimKind || deletesClaims(each)):
 			lost = append(lost, claims...)
 		case len(claims) > 0:
 			left = append(left, claims...)
@@ -155,7 +154,15 @@ func lossOf(o object) string {
 	case crdKind, "Namespace":
 		return o.name() + " with all its objects"
 	}
+	if deletesClaims(o) {
+		return o.name() + " with its volume claims"
+	}
 	return ""
+}
+
+// deletesClaims reports whether an object is a StatefulSet whose volume claims are deleted with it.
+func deletesClaims(o object) bool {
+	return lookUp(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
 }
 
 // claimsOf names the object if it is a volume claim, and the existing claims of a StatefulSet.
