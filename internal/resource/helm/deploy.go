@@ -39,10 +39,8 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return err
 	}
-	if h.latest().status().unfinished() {
-		if err := editRevision(ctx, c, h.latest(), edit{failure: "Interrupted; resumed by Kubewright"}); err != nil {
-			return err
-		}
+	if err := prepareHistory(ctx, c, h, stored); err != nil {
+		return err
 	}
 	cmd := r.command(a, want, r.redactor(want, stored))
 	if a == install {
@@ -60,6 +58,33 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", a, r.Name, kube.OneLine(want.chart.title())))
 	if _, err := r.run(ctx, env, c, cmd); err != nil {
 		return fmt.Errorf("%w%s", err, r.explainFailure(ctx, env, c, h.latest().number()+1, cmd.redactor))
+	}
+	return nil
+}
+
+// prepareHistory removes two causes for which Helm refuses a new revision: an unfinished revision, and objects of kinds
+// that are no longer served in the upgrade base, whose content is stored.
+func prepareHistory(ctx context.Context, c *kube.Client, h history, stored record) error {
+	manifest, err := withoutUnserved(ctx, c, stored.Manifest)
+	if err != nil {
+		return err
+	}
+	base, _ := h.upgradeBase()
+	for _, r := range h {
+		var e edit
+		if r.Name == h.latest().Name && r.status().unfinished() {
+			e.failure = "Interrupted; resumed by Kubewright"
+		}
+		if r.Name == base.Name && manifest != stored.Manifest {
+			// Without its digest, the incomplete manifest is never used for a repair.
+			e.manifest, e.labels = &manifest, map[string]string{digestLabel: ""}
+		}
+		if e.failure == "" && e.manifest == nil {
+			continue
+		}
+		if err := editRevision(ctx, c, r, e); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -159,18 +159,22 @@ func with(m, more map[string]string) map[string]string {
 }
 
 // withoutUnserved removes the objects of kinds that the API server no longer serves from a manifest. Helm refuses to
-// uninstall a release that has any, as it does after an interrupted uninstall has deleted their definitions.
+// upgrade or uninstall a release that has any.
 func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (string, error) {
 	all := documents(manifest)
 	var served []string
+	missing := map[kube.Ref]bool{} // by kind
 	for _, document := range all {
 		items, _ := parseDocument(document) // Helm reports invalid documents
 		unserved := len(items) > 0
 		for _, u := range items {
-			// Unlike Client.Kind, a list is not answered from a cache.
-			_, err := c.ListMetadata(ctx, kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}, kube.Query{
-				PageSize: 1, MaxPages: 1})
-			unserved = unserved && kube.IsNotFound(err)
+			kind := kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}
+			if _, checked := missing[kind]; !checked {
+				// Unlike Client.Kind, a list is not answered from a cache.
+				_, err := c.ListMetadata(ctx, kind, kube.Query{PageSize: 1, MaxPages: 1})
+				missing[kind] = kube.IsNotFound(err)
+			}
+			unserved = unserved && missing[kind]
 		}
 		if ctx.Err() != nil {
 			return "", ctx.Err()

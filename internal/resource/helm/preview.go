@@ -154,7 +154,7 @@ func (o *observation) addPreview(p preview) {
 	var warnings []string
 	switch {
 	case p.lacksKind():
-		o.note = cmp.Or(o.note, "the objects cannot be previewed until their CustomResourceDefinitions are installed")
+		o.note = cmp.Or(o.note, "the objects cannot be previewed, because a CustomResourceDefinition is not installed")
 	case p.err != nil:
 		warnings = append(warnings, fmt.Sprintf("the dry run of chart %s failed: %v", p.release, p.err))
 	case len(p.rejected) > 0:

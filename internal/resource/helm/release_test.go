@@ -131,6 +131,7 @@ func TestRealHelm(t *testing.T) {
 		{"invalidsecret", server.invalidSecret},
 		{"failedvalues", server.failedValues},
 		{"deletions", server.deletions},
+		{"removedkind", server.removedKind},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })
 	}
@@ -356,6 +357,24 @@ func (s server) deletions(t *testing.T) {
 	s.apply(t, next)
 	contains(t, s.run(t, kubectl+"get pvc -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}."),
 		"lost.")
+}
+
+// The definition of one of the release's objects is deleted, for example with another chart.
+func (s server) removedKind(t *testing.T) {
+	r, files := s.release(t, ""), chartFiles()
+	files["crds/thing.yaml"] = crd("d.example.com", "first")
+	files["templates/thing.yaml"] = "{apiVersion: d.example.com/v1, kind: Thing, metadata: {name: a}}"
+	r.Archive = helm.Pack(t, files)
+	s.apply(t, r)
+	s.run(t, "kubectl delete crd things.d.example.com")
+
+	// After a failed upgrade, the previous chart still restores the object.
+	contains(t, s.release(t, `{"fail": true}`).Apply(t.Context(), s.env, resource.Observed{}), "bad word")
+	s.apply(t, r)
+	s.run(t, "kubectl --namespace removedkind get things.d.example.com a")
+
+	s.run(t, "kubectl delete crd things.d.example.com")
+	s.apply(t, s.release(t, ""))
 }
 
 func TestSubchartsMatchHelm(t *testing.T) {
