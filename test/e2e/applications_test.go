@@ -28,7 +28,7 @@ const (
 func TestApplications(t *testing.T) {
 	f := newFixture(t, "apps")
 	f.machines(t, "up", "--count", "1")
-	a := applications{newOperator(t, f, ""), bundledImage(t, "busybox").Name}
+	a := applications{newOperator(t, f, ""), bundledImage(t, "library/busybox").Name}
 	usePrivateStore(t)
 	if !a.runParts(t, part{"create", a.createCluster}) && a.try(t, "m1", kubectl+"get node m1").ExitCode != 0 {
 		return

@@ -33,7 +33,7 @@ func TestDayOne(t *testing.T) {
 	d := dayOne{operator: o, reader: o.asReader(t), origin: newOrigin(t), ingress: subnet + "100"}
 
 	const image = "library/busybox:1.37.0"
-	d.origin.publishImage(t, "busybox", image)
+	d.origin.publishImage(t, "library/busybox", image)
 	page.files["cluster.yaml"] += fmt.Sprintf("charts:\n- {name: greeter, chart: greeter, repository: %q, "+
 		"version: 1.0.0, namespace: greeter, after: [web], timeout: 2m, values: {image: %q}}\n",
 		d.origin.publishInRepository(t, "testdata/greeter", "greeter", "1.0.0"), "docker.io/"+image)
