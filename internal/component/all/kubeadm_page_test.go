@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -31,7 +32,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		"./internal/component/all -run TestKubeadmDifferencesPage -update -->\n" +
 		// The manual uses only IP addresses that are reserved for documentation.
 		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.")
-	if *update {
+	if plantest.Updating() {
 		if err := os.WriteFile(differencesPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,6 @@
 package all_test
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -18,10 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden files and generated pages")
 
 // testdata/order records the order of all steps for a range of clusters, so that reviewers can see how a change affects
 // it. Each file lists every step with its hosts and, below it, its prerequisites. Transitive prerequisites are omitted.
@@ -169,7 +167,7 @@ func TestOrder(t *testing.T) {
 			file := filepath.Join("testdata", "order", strings.ReplaceAll(strings.ReplaceAll(name, ",", ""), " ", "-")+
 				".txt")
 			got := order(steps)
-			if *update {
+			if plantest.Updating() {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}

@@ -68,10 +68,8 @@ func (s *site) unlist(name string) {
 }
 
 func (s *site) context() component.Context {
-	c := &cluster.Cluster{}
-	c.Manifests = s.entries
-	c.Applications = application.Load(&v1alpha1.Cluster{Manifests: s.entries},
-		func(path string) string { return filepath.Join(s.dir, path) })
+	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Manifests: s.entries}}
+	c.Applications = application.Load(c.Cluster, func(path string) string { return filepath.Join(s.dir, path) })
 	return component.Context{Cluster: c, Executor: "cp1", API: s.api}
 }
 

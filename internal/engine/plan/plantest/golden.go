@@ -21,6 +21,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
+// Updating reports whether the tests run with -update.
+func Updating() bool { return *update }
+
 // Golden compares steps and problems with testdata/NAME.golden.
 func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Finding) {
 	t.Helper()
