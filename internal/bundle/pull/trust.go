@@ -35,7 +35,8 @@ func readTrust(o Options) (t trust, err error) {
 	}
 	t.keyrings = map[string]*signature.Keyring{}
 	for name, keys := range builtInKeyrings() {
-		if t.keyrings[name], err = parseFileOrDefault("--keyring", o.Keyring, keys, signature.ParseKeyring); err != nil {
+		t.keyrings[name], err = parseFileOrDefault("--keyring", o.Keyring, keys, signature.ParseKeyring)
+		if err != nil {
 			return t, err
 		}
 	}
