@@ -88,6 +88,13 @@ func TestAddonProblems(t *testing.T) {
 	})
 }
 
+func TestIngressWithoutWorkersSparesAPIPort(t *testing.T) {
+	file := strings.Replace(small, ", worker", "", 1) + "addons: {ingress: {enabled: true}}\napiServer: {port: 443}"
+	if _, err := Parse("f", []byte(file)); !strings.Contains(fmt.Sprint(err), "port 443 is taken") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAddonDefaults(t *testing.T) {
 	const all = "addons: {localStorage: {enabled: true}, loadBalancer: {addresses: [192.0.2.1]}, " +
 		"ingress: {enabled: true}}\n"

@@ -177,6 +177,10 @@ func (v *validation) checkIngressOnHosts(c *Cluster) {
 		}
 	}
 	workers := c.workers()
+	if len(workers) == 0 && !c.ControlPlane.Standalone { // the ingress controller runs on the control plane nodes
+		workers = slices.DeleteFunc(slices.Clone(c.Hosts),
+			func(h Host) bool { return !slices.Contains(h.Roles, ControlPlane) })
+	}
 	onWorker := func(role Role) bool {
 		return slices.ContainsFunc(workers, func(h Host) bool { return slices.Contains(h.Roles, role) })
 	}
