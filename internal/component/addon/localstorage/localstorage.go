@@ -33,7 +33,7 @@ spec:
   containers:
   - name: helper-pod
     image: %q
-    imagePullPolicy: Never
+    imagePullPolicy: IfNotPresent
 `
 
 // Steps returns the step that deploys local-path-provisioner, or the findings that block it.
