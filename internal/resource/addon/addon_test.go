@@ -51,6 +51,41 @@ func TestClaim(t *testing.T) {
 	}
 }
 
+func TestClaimFindsOtherInstallationsOnlyAtFirst(t *testing.T) {
+	class := func(metadata, controller string) string {
+		return "{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {" + metadata + "}, " +
+			"spec: {controller: " + controller + "}}"
+	}
+	proxy := func(namespace string) string {
+		return "{apiVersion: apps/v1, kind: Deployment, metadata: {name: edge, namespace: " + namespace + "}, " +
+			"spec: {template: {spec: {containers: [{image: traefik}]}}}}"
+	}
+	const conflict = "{apiVersion: v1, kind: Namespace, metadata: {name: conflict}}"
+	own, shared := class("name: own, "+ours, "c"), class("name: edge", "c")
+	for _, c := range []struct {
+		name, blocked string
+		live          []string
+	}{
+		{"a release in another namespace", "Deployment b/edge", []string{proxy("b"), shared}},
+		{"an application's private proxy", "", []string{proxy("b"), class("name: nginx", "nginx")}},
+		{"a class that waits for the add-on", "", []string{shared}},
+		{"a conflict", "Namespace conflict", []string{conflict}},
+		{"software that was added later", "", []string{own, proxy("a"), shared, conflict}},
+	} {
+		a, env, api := kubeapitest.Start(t)
+		for _, live := range c.live {
+			a.Put(live)
+		}
+		o, err := addon.Claim{API: api, Component: "x", Namespace: "a", Image: "traefik", Controllers: []string{"c"},
+			Conflicts: []kube.Ref{kube.NamespaceRef("conflict")},
+			Objects: []kube.Ref{{APIVersion: "networking.k8s.io/v1", Kind: "IngressClass", Name: "own"},
+				{APIVersion: "example.com/v1", Kind: "UnservedClass", Name: "b"}}}.Observe(t.Context(), env)
+		if err != nil || (o.Blocked == "") != (c.blocked == "") || !strings.Contains(o.Blocked, c.blocked) {
+			t.Errorf("%s: got %q, %v; want %q", c.name, o.Blocked, err, c.blocked)
+		}
+	}
+}
+
 func TestClassYieldsAndDoesNotFlap(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	k := addon.Class{Annotations: []string{"default", "beta"},

@@ -3,8 +3,10 @@
 package addon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -25,9 +27,18 @@ type Claim struct {
 	Field string `json:"field"`
 	// Objects lists the objects that must either be absent or belong to the add-on.
 	Objects []kube.Ref `json:"objects"`
+
+	// The remaining fields find installations under other names. They apply only until the add-on is installed, so that
+	// software which the user adds later does not block repairs and upgrades.
+
+	// Conflicts lists objects that exist only in the user's installation.
+	Conflicts []kube.Ref `json:"conflicts,omitempty"`
 	// Namespace must have no other workload with an image whose repository ends in Image.
 	Namespace string `json:"namespace"`
 	Image     string `json:"image"`
+	// Controllers lists the names by which classes select the add-on: "traefik.io/ingress-controller". If a class of
+	// the user has one of them, the add-on would serve that class too, so no namespace may have such a workload.
+	Controllers []string `json:"controllers,omitempty"`
 }
 
 // ID is named after the component.
@@ -43,9 +54,12 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	foreign, err := k.foreignWorkloads(ctx, c)
-	if err == nil && len(foreign) == 0 {
-		foreign, err = k.foreignObjects(ctx, c)
+	foreign, installed, err := k.foreignObjects(ctx, c, k.Objects)
+	if err == nil && !installed {
+		var others []string
+		others, err = k.otherInstallations(ctx, c)
+		foreign = slices.DeleteFunc(foreign, func(name string) bool { return slices.Contains(others, name) })
+		foreign = append(others, foreign...)
 	}
 	if err != nil {
 		return resource.Observed{}, err
@@ -57,25 +71,74 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	return o, nil
 }
 
-func (k Claim) foreignObjects(ctx context.Context, c *kube.Client) ([]string, error) {
-	var names []string
-	for _, r := range k.Objects {
-		live, err := find(ctx, c, r)
-		if err != nil {
-			return nil, err
-		}
-		if live != nil && !belongsTo(live, k.Component) {
+// foreignObjects names the given objects that belong to the user, and reports whether any belongs to the add-on.
+func (k Claim) foreignObjects(ctx context.Context, c *kube.Client, refs []kube.Ref) (
+	names []string, installed bool, err error,
+) {
+	for _, r := range refs {
+		switch live, err := find(ctx, c, r); {
+		case err != nil:
+			return nil, false, err
+		case live == nil:
+		case belongsTo(live, k.Component):
+			installed = true
+		default:
 			names = append(names, r.String())
 		}
 	}
-	return names, nil
+	return names, installed, nil
 }
 
-// foreignWorkloads finds installations whose objects have other names, as those of a Helm release do.
-func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client) ([]string, error) {
+// otherInstallations names the objects of installations with other names, such as Helm releases.
+func (k Claim) otherInstallations(ctx context.Context, c *kube.Client) ([]string, error) {
+	shared, err := k.sharesController(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	namespace := k.Namespace
+	if shared {
+		namespace = metav1.NamespaceAll
+	}
+	workloads, err := k.foreignWorkloads(ctx, c, namespace)
+	if err != nil {
+		return nil, err
+	}
+	conflicts, _, err := k.foreignObjects(ctx, c, k.Conflicts)
+	return append(workloads, conflicts...), err
+}
+
+// classController holds the field that names the controller of a StorageClass, an IngressClass or a GatewayClass.
+type classController struct {
+	Provisioner string `json:"provisioner"`
+	Spec        struct {
+		Controller     string `json:"controller"`
+		ControllerName string `json:"controllerName"`
+	} `json:"spec"`
+}
+
+// sharesController reports whether a class names one of the add-on's controllers.
+func (k Claim) sharesController(ctx context.Context, c *kube.Client) (found bool, err error) {
+	for _, r := range k.Objects {
+		if !strings.HasSuffix(r.Kind, "Class") {
+			continue
+		}
+		all := kube.Ref{APIVersion: r.APIVersion, Kind: r.Kind}
+		err := kube.Visit(ctx, c, all, kube.Query{}, func(class *classController) {
+			name := cmp.Or(class.Provisioner, class.Spec.Controller, class.Spec.ControllerName)
+			found = found || slices.Contains(k.Controllers, name)
+		})
+		if err != nil && !kube.IsNotFound(err) {
+			return false, kubeapi.MarkTransient(fmt.Errorf("listing the %s objects: %w", r.Kind, err))
+		}
+	}
+	return found, nil
+}
+
+// foreignWorkloads names the user's workloads that run the add-on's image.
+func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client, namespace string) ([]string, error) {
 	var names []string
 	for _, kind := range []string{"Deployment", "DaemonSet"} {
-		of := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: k.Namespace}
+		of := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: namespace}
 		// A DaemonSet has its template in the same field as a Deployment.
 		err := kube.Visit(ctx, c, of, kube.Query{}, func(w *appsv1.Deployment) {
 			for _, container := range w.Spec.Template.Spec.Containers {
@@ -86,7 +149,7 @@ func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client) ([]string, 
 			}
 		})
 		if err != nil {
-			return nil, kubeapi.MarkTransient(fmt.Errorf("listing the workloads in %s: %w", k.Namespace, err))
+			return nil, kubeapi.MarkTransient(fmt.Errorf("listing the %s objects: %w", kind, err))
 		}
 	}
 	return names, nil

@@ -48,6 +48,7 @@ func content(in component.Context) addons.Content {
 	config := fmt.Sprintf(`{"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [%s]}]}`, directory)
 	helper := fmt.Sprintf(helperPod, busybox.Name)
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(in.Cluster, in.API),
+		Controllers: []string{"rancher.io/local-path"},
 		Values: map[string]any{
 			"image": provisioner.Name, "config": config, "helperPod": helper,
 			"digest":      resource.DigestOf([]byte(config + helper)),

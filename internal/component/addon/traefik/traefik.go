@@ -49,7 +49,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 func content(in component.Context) addons.Content {
 	image, _ := in.Bundle.Image("library/traefik")
 	c := addons.Content{Upstream: upstream, Versions: watchedVersions(), Rollouts: rollouts(in.Cluster, in.API),
-		Values: map[string]any{"image": image.Name, "tolerations": addons.Tolerations(in.Cluster)}}
+		Controllers: []string{"traefik.io/ingress-controller", "traefik.io/gateway-controller"},
+		Values:      map[string]any{"image": image.Name, "tolerations": addons.Tolerations(in.Cluster)}}
 	if in.Cluster.Addons.LoadBalancer.Enabled() {
 		usePool(&c, in.Cluster)
 	} else {

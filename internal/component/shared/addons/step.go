@@ -32,6 +32,8 @@ type Content struct {
 	SecretKey string
 	// Conflicts lists objects that exist only if the user has installed the same software.
 	Conflicts []kube.Ref
+	// Controllers lists the names by which the add-on's classes select it.
+	Controllers []string
 	// After lists the resources that follow the objects.
 	After    []resource.Resource
 	Rollouts []workload.Rollout
@@ -99,7 +101,7 @@ func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error
 			Name: meta.Name})
 	}
 	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
-		Image: path.Base(a.Images[0]), Objects: slices.Concat(refs, c.Conflicts)}
+		Image: path.Base(a.Images[0]), Objects: refs, Conflicts: c.Conflicts, Controllers: c.Controllers}
 	return slices.Concat([]resource.Resource{claim}, roles, namespaces, others, c.After,
 		[]resource.Resource{a.Pruner(api, refs)}), nil
 }
