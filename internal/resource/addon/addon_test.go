@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -161,10 +162,30 @@ func TestRandomSecretIsKept(t *testing.T) {
 	}
 }
 
+const role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: r}}"
+
+func TestCopiesAreNotDeleted(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	resourcetest.Settled(t, object(t, api, role), env)
+	copies := []kube.Ref{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass", Name: "copy"},
+		{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole", Name: "copy"}}
+	for _, r := range copies {
+		a.Put(fmt.Sprintf("{apiVersion: %s, kind: %s, metadata: {name: copy, %s}}", r.APIVersion, r.Kind, ours))
+	}
+	resourcetest.Settled(t, addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a",
+		Kinds: []metav1.TypeMeta{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass"}}}}}, env)
+	for _, r := range copies {
+		if a.Object(r) == nil {
+			t.Errorf("%s was deleted", r)
+		}
+	}
+}
+
 func TestInterruptedRemovalResumes(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
-	a.Put("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: r, " + ours + "}}")
-	a.Put("{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: a, name: s, " + ours + "}}")
+	resourcetest.Settled(t, object(t, api, role), env)
+	resourcetest.Settled(t, object(t, api,
+		"{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: a, name: s}}"), env)
 	k := addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a"}}}
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method == http.MethodDelete && strings.Contains(r.URL.Path, "serviceaccounts") {

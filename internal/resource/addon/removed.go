@@ -37,7 +37,7 @@ type Installation struct {
 
 // Pruner returns the resource that deletes the add-on's objects, except its Namespace and those in keep.
 func (i Installation) Pruner(api kubeapi.API, keep []kube.Ref) kubeapi.Objects {
-	k := kubeapi.Objects{API: api, Component: i.Component, ExtraKinds: i.Kinds,
+	k := kubeapi.Objects{API: api, Component: i.Component, ExtraKinds: i.Kinds, SpareCopies: true,
 		Keep: []string{kube.NamespaceRef(i.Namespace).String()}}
 	for _, r := range keep {
 		k.Keep = append(k.Keep, r.String())
@@ -89,6 +89,9 @@ func (k Removed) clusterRoles(ctx context.Context, env *resource.Env) (map[strin
 	}
 	roles := map[string][]kube.Ref{}
 	for _, role := range list {
+		if !kubeapi.WasApplied(&role) {
+			continue
+		}
 		component := role.GetLabels()[kubeapi.ComponentLabel]
 		of.Name = role.GetName()
 		roles[component] = append(roles[component], of)

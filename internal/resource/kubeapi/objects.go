@@ -31,6 +31,8 @@ type Objects struct {
 	// ExtraKinds lists kinds to prune in addition to kube.Kinds. Their objects are deleted first, in reverse order of
 	// this list. A kind that the API server does not serve has no objects.
 	ExtraKinds []metav1.TypeMeta `json:"extraKinds,omitempty"`
+	// SpareCopies keeps objects that Kubewright never applied. A user's copy of an object has the same labels.
+	SpareCopies bool `json:"spareCopies,omitempty"`
 }
 
 // listsAtOnce is the number of kinds that are listed concurrently. Each list takes a millisecond or two, mostly spent
@@ -87,7 +89,7 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 				r := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Namespace: o.GetNamespace(),
 					Name: o.GetName()}
 				if metav1.GetControllerOfNoCopy(&o) == nil && o.GetDeletionTimestamp() == nil &&
-					!slices.Contains(k.Keep, r.String()) {
+					!slices.Contains(k.Keep, r.String()) && (!k.SpareCopies || WasApplied(&o)) {
 					found[i] = append(found[i], r)
 				}
 			}
@@ -98,6 +100,13 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 		return nil, err
 	}
 	return slices.Concat(found...), nil
+}
+
+// WasApplied reports whether Kubewright has applied any of an object's fields.
+func WasApplied(o metav1.Object) bool {
+	return slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		return e.Manager == kube.FieldManager && e.Operation == metav1.ManagedFieldsOperationApply
+	})
 }
 
 // Diff lists each object to delete.
