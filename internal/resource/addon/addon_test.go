@@ -181,6 +181,34 @@ func TestCopiesAreNotDeleted(t *testing.T) {
 	}
 }
 
+func TestRemovalReleasesDefinitions(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	r := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition", Name: "d"}
+	objects, err := kubeapi.ObjectsOf(api, addon.DefinitionsComponent("x"),
+		"{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: d}}", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectOwner := func(when, want string) {
+		t.Helper()
+		if got := a.Object(r).GetLabels()[kubeapi.ComponentLabel]; got != want {
+			t.Errorf("%s: the component is %q; want %q", when, got, want)
+		}
+	}
+	definition := addon.Definition{Object: objects[0]}
+	resourcetest.Settled(t, object(t, api, role), env)
+	resourcetest.Settled(t, definition, env)
+	resourcetest.Settled(t, addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a"}}},
+		env)
+	expectOwner("turned off", "")
+	resourcetest.Settled(t, definition, env)
+	expectOwner("turned on again", "x-definitions")
+	a.Put("{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: d, " +
+		"labels: {app.kubernetes.io/managed-by: kubewright, kubewright.dev/manifest: m}}}")
+	resourcetest.Settled(t, definition, env)
+	expectOwner("taken over by a manifest", "")
+}
+
 func TestInterruptedRemovalResumes(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	resourcetest.Settled(t, object(t, api, role), env)

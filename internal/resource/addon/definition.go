@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -37,7 +40,8 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if live == nil || belongsTo(live, want.GetLabels()[kubeapi.ComponentLabel]) && !superseded(want, live) {
+	if live == nil ||
+		(belongsTo(live, want.GetLabels()[kubeapi.ComponentLabel]) || isReleased(live)) && !superseded(want, live) {
 		return k.Object.Observe(ctx, env)
 	}
 	o := resource.Observed{State: resource.Present}
@@ -50,6 +54,39 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		}
 	}
 	return o, nil
+}
+
+// DefinitionsComponent returns the component label of an add-on's definitions. It differs from that of the add-on's
+// other objects, so that they are never pruned.
+func DefinitionsComponent(component string) string { return component + "-definitions" }
+
+// releaseDefinitions removes the component label from an add-on's definitions, so that a manifest or a chart can take
+// them over.
+func releaseDefinitions(ctx context.Context, c *kube.Client, component string) error {
+	r := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}
+	list, err := c.List(ctx, r, kubeapi.ComponentLabel+"="+DefinitionsComponent(component))
+	if err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("listing the CustomResourceDefinitions of %s: %w", component, err))
+	}
+	patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: null}}}`, kubeapi.ComponentLabel)
+	for _, definition := range list {
+		r.Name = definition.GetName()
+		if _, err := c.Patch(ctx, r, types.MergePatchType, patch); err != nil && !kube.IsNotFound(err) {
+			return kubeapi.MarkTransient(fmt.Errorf("removing the label of %s: %w", r, err))
+		}
+	}
+	return nil
+}
+
+// isReleased reports whether a definition was left by an add-on, and no manifest or chart has taken it over.
+func isReleased(definition *unstructured.Unstructured) bool {
+	labels := definition.GetLabels()
+	for name := range labels {
+		if strings.HasPrefix(name, "kubewright.dev/") {
+			return false
+		}
+	}
+	return labels[kubeapi.ManagedByLabel] == kubeapi.ManagedBy
 }
 
 // superseded reports whether the live definition is from a later release or another channel of Gateway API. Applying

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Removed deletes the objects of add-ons that are turned off. Namespaces stay, because they may hold the user's
-// objects, but lose Kubewright's labels.
+// Removed deletes the objects of add-ons that are turned off. Namespaces and CustomResourceDefinitions stay,
+// because they may hold the user's objects, but lose their component label.
 //
 // An add-on's ClusterRoles are created first and deleted last. One request for them therefore shows whether anything
 // of any add-on remains.
@@ -127,6 +127,9 @@ func (k Removed) remove(ctx context.Context, env *resource.Env, a Installation, 
 		return err
 	}
 	if err := releaseNamespace(ctx, c, a); err != nil {
+		return err
+	}
+	if err := releaseDefinitions(ctx, c, a.Component); err != nil {
 		return err
 	}
 	for _, r := range roles {

@@ -109,7 +109,6 @@ func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error
 const definitionKind = "CustomResourceDefinition"
 
 // upstreamObjects parses and labels YAML documents. They are not templates, because schemas contain dollar signs.
-// CustomResourceDefinitions get a component label of their own, so that the add-on never prunes them.
 func (a Addon) upstreamObjects(api kubeapi.API, text string) ([]kubeapi.Object, error) {
 	var objects []kubeapi.Object
 	for document := range strings.SplitSeq(text, "\n---\n") {
@@ -123,7 +122,7 @@ func (a Addon) upstreamObjects(api kubeapi.API, text string) ([]kubeapi.Object, 
 		}
 		owner := a.Component
 		if object["kind"] == definitionKind {
-			owner += "-definitions"
+			owner = addon.DefinitionsComponent(owner)
 		}
 		metadata["labels"] = map[string]string{kubeapi.ManagedByLabel: kubeapi.ManagedBy, kubeapi.ComponentLabel: owner}
 		o, err := kubeapi.NewObject(api, object)
