@@ -162,6 +162,26 @@ func TestRandomSecretIsKept(t *testing.T) {
 	}
 }
 
+func TestNewRandomSecretRestartsItsReaders(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	k := addon.RandomSecret{Key: "k", DaemonSet: "d", Object: object(t, api,
+		"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}}")}
+	resourcetest.Settled(t, k, env)
+	a.Put("{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: d}}")
+	restarted := func() bool {
+		resourcetest.Settled(t, k, env)
+		return a.Object(kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: "a", Name: "d"}).
+			Object["spec"] != nil
+	}
+	if restarted() {
+		t.Error("the DaemonSet was restarted although the Secret exists")
+	}
+	a.Remove(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "a", Name: "b"})
+	if !restarted() {
+		t.Error("the DaemonSet keeps the value of the deleted Secret")
+	}
+}
+
 const role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: r}}"
 
 func TestCopiesAreNotDeleted(t *testing.T) {

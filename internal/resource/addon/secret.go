@@ -4,9 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -17,6 +21,9 @@ type RandomSecret struct {
 	kubeapi.Object `json:"secret"`
 	// Key is the name of the value.
 	Key string `json:"key"`
+	// DaemonSet, if not empty, names a DaemonSet in the Secret's namespace whose Pods read the value when they start,
+	// and must agree on it. They are restarted if a deleted Secret is re-created.
+	DaemonSet string `json:"daemonSet,omitempty"`
 }
 
 // ID is named after the kind, namespace and name.
@@ -24,9 +31,9 @@ func (k RandomSecret) ID() resource.ID {
 	return resource.ID{Kind: "random-secret", Name: k.Object.ID().Name}
 }
 
-// Observe returns Absent if the Secret or its value is missing.
+// Observe returns Absent if the Secret or its value is missing. It then records whether the DaemonSet must "restart".
 func (k RandomSecret) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, live, err := readBoth(ctx, env, k.Object)
+	want, live, err := readBoth(ctx, env, k.Object)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -35,7 +42,46 @@ func (k RandomSecret) Observe(ctx context.Context, env *resource.Env) (resource.
 			return resource.Observed{State: resource.Present}, nil
 		}
 	}
-	return resource.Observed{State: resource.Absent}, nil
+	o := resource.Observed{State: resource.Absent}
+	if k.DaemonSet == "" || k.API.New {
+		return o, nil
+	}
+	c, err := k.API.Open(ctx, env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	daemonSet, err := find(ctx, c, k.daemonSetRef(want.GetNamespace()))
+	o.Values = map[string]string{"restart": resource.YesNo(daemonSet != nil)}
+	return o, err
+}
+
+func (k RandomSecret) daemonSetRef(namespace string) kube.Ref {
+	return kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: namespace, Name: k.DaemonSet}
+}
+
+// Diff reports the creation of the Secret, and the restart of the DaemonSet.
+func (k RandomSecret) Diff(o resource.Observed) []resource.Change {
+	changes := k.Object.Diff(o)
+	if o.Value("restart") == "yes" {
+		changes = append(changes, resource.Change{What: "Pods of DaemonSet " + k.DaemonSet, Old: "running",
+			New: "restarted", Why: "to read the new value", Disturbs: true})
+	}
+	return changes
+}
+
+// restart replaces the DaemonSet's Pods, as kubectl rollout restart does.
+func (k RandomSecret) restart(ctx context.Context, env *resource.Env, namespace string) error {
+	c, err := k.API.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	r := k.daemonSetRef(namespace)
+	patch := fmt.Appendf(nil, `{"spec": {"template": {"metadata": {"annotations": {%q: %q}}}}}`,
+		"kubectl.kubernetes.io/restartedAt", env.Kernel.Now().UTC().Format(time.RFC3339))
+	if _, err := c.Patch(ctx, r, types.MergePatchType, patch); err != nil && !kube.IsNotFound(err) {
+		return kubeapi.MarkTransient(fmt.Errorf("restarting %s: %w", r, err))
+	}
+	return nil
 }
 
 // Apply applies the Secret with a new value.
@@ -43,6 +89,12 @@ func (k RandomSecret) Apply(ctx context.Context, env *resource.Env, before resou
 	want, _, err := readBoth(ctx, env, k.Object)
 	if err != nil {
 		return err
+	}
+	// The restart comes first, so that an interrupted run repeats it. New Pods wait for the Secret.
+	if before.Value("restart") == "yes" {
+		if err := k.restart(ctx, env, want.GetNamespace()); err != nil {
+			return err
+		}
 	}
 	want.Object["data"] = map[string]any{k.Key: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	o, err := kubeapi.NewObject(k.API, want.Object)

@@ -35,7 +35,8 @@ func content(in component.Context) addons.Content {
 	for _, r := range c.Addons.LoadBalancer.Pool() {
 		addresses = append(addresses, r.String())
 	}
-	return addons.Content{Upstream: upstream, Manifest: manifest, SecretKey: "secretkey", Rollouts: rollouts(c, in.API),
+	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(c, in.API),
+		SecretKey: "secretkey", SecretReader: "speaker",
 		// An installation in any namespace has this object, and would compete for the same Services.
 		Conflicts: []kube.Ref{{APIVersion: "admissionregistration.k8s.io/v1", Kind: "ValidatingWebhookConfiguration",
 			Name: "metallb-webhook-configuration"}},

@@ -28,8 +28,8 @@ type Content struct {
 	Values   map[string]any
 	// Versions maps the names of CustomResourceDefinitions to the API version that the add-on reads.
 	Versions map[string]string
-	// SecretKey names the random value in each Secret.
-	SecretKey string
+	// SecretKey names the random value in each Secret, and SecretReader the DaemonSet that reads it.
+	SecretKey, SecretReader string
 	// Conflicts lists objects that exist only if the user has installed the same software.
 	Conflicts []kube.Ref
 	// Controllers lists the names by which the add-on's classes select it.
@@ -87,7 +87,7 @@ func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error
 		case "ClusterRole":
 			roles = append(roles, o)
 		case "Secret":
-			others = append(others, addon.RandomSecret{Object: o, Key: c.SecretKey})
+			others = append(others, addon.RandomSecret{Object: o, Key: c.SecretKey, DaemonSet: c.SecretReader})
 		case "StorageClass":
 			others = append(others, addon.Class{Object: o, Annotations: []string{
 				"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}})
