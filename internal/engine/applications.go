@@ -26,6 +26,8 @@ const (
 	// applicationObserveTime limits the observation of one application, in which every dry run may wait for a webhook.
 	// Resources have shorter limits of their own, with better messages.
 	applicationObserveTime = 4 * time.Minute
+	// applicationPreviewTime limits the observation of all applications for the first plan, which delays the cluster.
+	applicationPreviewTime = 5 * time.Minute
 	// applicationObservers is the number of applications that are observed at a time.
 	applicationObservers = 8
 	// maxHostChanges limits how often applications move to another host because theirs was lost.
@@ -92,9 +94,14 @@ func (r Round) appliesApplications() bool {
 // previewApplications plans the application steps for the first plan. It must precede the cluster's plan, because hosts
 // may request the secrets of only the steps that were observed last.
 func (l Loop) previewApplications(ctx context.Context, at *progress) {
-	if at.latest.appliesApplications() {
-		at.applications, _ = l.planApplications(ctx, at, nil)
+	if !at.latest.appliesApplications() {
+		return
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, applicationPreviewTime,
+		fmt.Errorf("manifests and charts took more than %s to compare; \"kubewright status\" reports webhooks that "+
+			"do not respond", applicationPreviewTime))
+	defer cancel()
+	at.applications, _ = l.planApplications(ctx, at, nil)
 }
 
 // shown returns the first plan as the user sees it.
@@ -292,10 +299,15 @@ func (l Loop) runApplicationRound(ctx context.Context, at *progress, p *plan.Pla
 func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string) {
 	failed := map[string]bool{}
 	for _, s := range p.Graph {
-		if err := ended[s.StepID]; err != nil {
-			failed[s.Application] = true
-			lines = append(lines, s.Name+": "+strings.TrimPrefix(err.Error(), s.Name+": "))
+		err := ended[s.StepID]
+		if err == nil {
+			continue
 		}
+		line := s.Name + ": " + strings.TrimPrefix(err.Error(), s.Name+": ")
+		if !s.AppliesEntry() { // such a step may run on every node
+			line = s.Host + ": " + line
+		}
+		failed[s.Application], lines = true, append(lines, line)
 	}
 	for _, f := range p.Problems {
 		if f.Blocks && !failed[f.Application] {

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -46,6 +47,8 @@ type stagedCluster struct {
 	skip     bool
 	// program adds a step that serves several applications.
 	program bool
+	// extra is the number of further applications.
+	extra int
 	// fails, hangs and loses name a step that fails, that never becomes ready, and whose host is lost while it runs.
 	fails, hangs, loses string
 	// observe may replace the observation of a step that has not succeeded.
@@ -80,6 +83,9 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 		step("manifest b", "b", "one", "manifest a"), step("manifest c", "c", "one")}
 	if c.program {
 		steps = append(steps, step("program", "program"))
+	}
+	for i := range c.extra {
+		steps = append(steps, step(fmt.Sprint("manifest extra", i), fmt.Sprint("extra", i)))
 	}
 	steps[4].Replaces = []resource.ID{stepResource{name: "tool"}.ID()}
 	if c.finished("one") {
@@ -215,6 +221,8 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"applications follow the cluster": {cluster: &cluster{}, want: settled + ", a, c, b"},
 		"a restore skips them":            {cluster: &cluster{skip: true, fails: "manifest a"}, want: settled},
 		"shared steps go first":           {cluster: &cluster{program: true}, want: settled + ", program, a, c, b"},
+		"a failed shared step names its host": {cluster: &cluster{program: true, fails: "program"},
+			want: settled + ", program fails, a, c, b", wantErr: upToDate + "m1: program: rejected"},
 		"a failed step": {cluster: &cluster{fails: "manifest a"}, want: settled + ", a fails, c",
 			wantErr: upToDate + "manifest a: rejected" + skipsB},
 		"a blocking finding": {
@@ -339,4 +347,25 @@ func TestBrokenApplicationDoesNotPreventSaving(t *testing.T) {
 	if saved, err := p.Save(plan.Saved{}); err != nil || saved.Digest == p.WithoutApplications().Digest() {
 		t.Errorf("got the error %v, or a digest that ignores the applications", err)
 	}
+}
+
+// A webhook that does not respond delays every dry run. The delay of a repair must not grow with the number of entries.
+func TestPreviewOfApplicationsIsLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(_ *stagedCluster, ctx context.Context, step string, _ *resource.Observed) error {
+			if strings.HasPrefix(step, "manifest ") {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}
+		start, c := time.Now(), &stagedCluster{extra: 40, observe: hang}
+		p, err := engine.Loop{Target: c}.Plan(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if took, own := time.Since(start), p.WithoutApplications().Counts(); took > 5*time.Minute ||
+			p.Counts().Unknown != 43 || own.Unknown > 0 || own.Update == 0 {
+			t.Errorf("the plan took %s, and has %+v, of which %+v concern the cluster", took, p.Counts(), own)
+		}
+	})
 }
