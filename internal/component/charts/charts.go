@@ -105,7 +105,7 @@ func obstacle(c application.Chart, addHelm string) (f plan.Finding, found bool) 
 	case addHelm != "":
 		f.Message, f.Remedy = "the bundle does not contain helm", "Add it with "+addHelm
 	case c.Archive == nil:
-		f.Message = "the chart has not been fetched"
+		f.Message, f.Remedy = "the chart has not been fetched", `Run "kubewright plan", which fetches it`
 	default:
 		return plan.Finding{}, false
 	}
