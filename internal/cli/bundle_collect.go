@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -134,7 +135,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	if err != nil {
 		fmt.Fprintf(c.ErrOrStderr(), "Warning: continuing without these settings of %s:\n%v\n", in.name, err)
 	}
-	o.Cluster, o.Kubernetes = spec.Name, spec.KubernetesVersion
+	o.Cluster, o.Kubernetes, o.HideValues = spec.Name, spec.KubernetesVersion, helm.HideValues
 	o.Registries, o.Applications = loaded.Registries, loaded.Applications
 	if spec.HasRegistry() {
 		o.OwnRegistry = spec.Registry.Host()

@@ -210,3 +210,22 @@ func TestCollectChart(t *testing.T) {
 		t.Errorf("without helm: %v", err)
 	}
 }
+
+// Helm quotes a value that does not match the chart's schema.
+func TestCollectHidesValues(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	writeCollectFiles(t, map[string]string{
+		"cluster.yaml":   collectedCluster + "charts:\n- {name: web, chart: ./web, values: {dsn: hunter22}}\n",
+		"web/Chart.yaml": "apiVersion: v2\nname: web\nversion: 1.0.0\n",
+		"helm":           "#!/bin/sh\necho \"at '/dsn': 'hunter22' does not match pattern\" >&2\nexit 1\n",
+	})
+	if err := os.Chmod("helm", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	_, _, err := runBundle(filepath.Join(dir, "store"), "collect")
+	if !strings.Contains(fmt.Sprint(err), "at '/dsn': '(not shown)' does not match") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"go.yaml.in/yaml/v3"
@@ -86,11 +87,11 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	if err != nil {
 		return nil, errors.New("the repository is not a valid URL")
 	}
-	index, err := a.download(ctx, base.JoinPath("index.yaml"), maxRepositoryIndex)
+	index, err := a.index(ctx, base)
 	if err != nil {
 		return nil, err
 	}
-	entry, err := findVersion(index, c.Chart, c.Version)
+	entry, err := index.findVersion(c.Chart, c.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -118,6 +119,31 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	return archive, nil
 }
 
+// index returns the index of a Helm repository. All its charts share one download, because a large index takes seconds
+// and hundreds of megabytes to parse.
+func (a Access) index(ctx context.Context, base *url.URL) (repositoryIndex, error) {
+	get, _ := a.indexes.LoadOrStore(base.String(), sync.OnceValues(func() (repositoryIndex, error) {
+		content, err := a.download(ctx, base.JoinPath("index.yaml"), maxRepositoryIndex)
+		if err != nil {
+			return repositoryIndex{}, err
+		}
+		return parseIndex(content)
+	}))
+	return get.(func() (repositoryIndex, error))()
+}
+
+// repositoryIndex is a repository's index.yaml. The entries of a chart are decoded only if they are needed.
+type repositoryIndex struct {
+	Entries map[string]yaml.Node `yaml:"entries"`
+}
+
+func parseIndex(content []byte) (index repositoryIndex, err error) {
+	if err := yaml.Unmarshal(content, &index); err != nil {
+		return index, fmt.Errorf("parsing index.yaml: %w", err)
+	}
+	return index, nil
+}
+
 // indexEntry is one version of a chart in a repository's index.yaml.
 type indexEntry struct {
 	Version string   `yaml:"version"`
@@ -126,13 +152,7 @@ type indexEntry struct {
 }
 
 // findVersion returns the entry of a chart version, which has at least one URL. Like Helm, it ignores a leading "v".
-func findVersion(indexYAML []byte, chart, version string) (indexEntry, error) {
-	var index struct {
-		Entries map[string]yaml.Node `yaml:"entries"`
-	}
-	if err := yaml.Unmarshal(indexYAML, &index); err != nil {
-		return indexEntry{}, fmt.Errorf("parsing index.yaml: %w", err)
-	}
+func (index repositoryIndex) findVersion(chart, version string) (indexEntry, error) {
 	node, found := index.Entries[chart]
 	if !found {
 		return indexEntry{}, fmt.Errorf("the repository has no chart %s", chart)

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -36,6 +37,9 @@ type Access struct {
 	Mirrors map[string]*url.URL
 	// CAs holds further PEM certificates to trust.
 	CAs []byte
+
+	// indexes holds a func() (repositoryIndex, error) for the URL of each Helm repository that was used.
+	indexes *sync.Map
 }
 
 // ParseMirrors parses ORIGIN=URL values. Its errors do not quote the input, which may contain a password.

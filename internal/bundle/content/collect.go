@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -37,6 +38,8 @@ type Options struct {
 	Exclude []string
 	// OwnRegistry is the host of the cluster's own registry, whose images are left out. It may be empty.
 	OwnRegistry string
+	// HideValues hides a chart's values, which are given as JSON, in a message from helm.
+	HideValues func(message string, values []byte) string
 	// Warn receives warnings. Progress receives the current activity, possibly from several goroutines.
 	Warn, Progress func(message string)
 }
@@ -49,7 +52,7 @@ func Collect(ctx context.Context, store *bundle.Store, o Options) (*bundle.Colle
 		return nil, err
 	}
 	defer release()
-	o.Applications.Charts = slices.Clone(o.Applications.Charts)
+	o.Applications.Charts, o.indexes = slices.Clone(o.Applications.Charts), &sync.Map{}
 	contents := bundle.Contents{Cluster: o.Cluster}
 	if contents.Charts, err = o.collectCharts(ctx, store); err != nil {
 		return nil, err
@@ -112,7 +115,7 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	r := renderer{dir: dir, kubernetes: o.Kubernetes}
+	r := renderer{dir: dir, kubernetes: o.Kubernetes, hideValues: o.HideValues}
 	if r.helm, err = findHelm(ctx, store, o.Bundles, dir); err != nil {
 		return nil, errors.Join(append(errs, err)...)
 	}

@@ -82,8 +82,9 @@ func FuzzParseReference(f *testing.F) {
 
 func FuzzFindVersion(f *testing.F) {
 	f.Add([]byte("entries: {web: [{version: 1.0.0, urls: [a]}]}"))
-	f.Fuzz(func(t *testing.T, index []byte) {
-		if entry, err := findVersion(index, "web", "1.0.0"); err == nil && len(entry.URLs) == 0 {
+	f.Fuzz(func(t *testing.T, content []byte) {
+		index, _ := parseIndex(content)
+		if entry, err := index.findVersion("web", "1.0.0"); err == nil && len(entry.URLs) == 0 {
 			t.Error("the entry has no URL")
 		}
 	})
@@ -208,6 +209,22 @@ func TestFetchFromRepository(t *testing.T) {
 	p.Fetch = 200 * time.Millisecond
 	if got, _ := prepareChart(t, p, web("5.0.0"), settings); !strings.Contains(fmt.Sprint(got.Err), "timed out") {
 		t.Errorf("a server that hangs: %v", got.Err)
+	}
+}
+
+func TestChartsShareTheirIndex(t *testing.T) {
+	address, settings, requests := helmRepository(t)
+	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Name: "demo"}, Registries: []cluster.Registry{settings}}
+	for _, version := range []string{"1.0.0", "4.0.0"} {
+		c.Applications.Charts = append(c.Applications.Charts,
+			application.Chart{Chart: v1alpha1.Chart{Chart: "web", Repository: address, Version: version}})
+	}
+	Preparation{Store: newStore(t), Fetch: FetchTimeout, Warn: func(m string) { t.Error(m) }}.Prepare(t.Context(), c)
+	for _, chart := range c.Applications.Charts {
+		check(t, chart.Err)
+	}
+	if got := requests.Load(); got != 3 {
+		t.Errorf("got %d requests, want one for the index and one for each archive", got)
 	}
 }
 

@@ -47,7 +47,7 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 		}
 	}
 	if p.Fetch > 0 {
-		p.fetchAll(ctx, Access{Registries: c.Registries}, missing)
+		p.fetchAll(ctx, Access{Registries: c.Registries, indexes: &sync.Map{}}, missing)
 	}
 	switch list, err := p.Store.Collections(ctx, c.Name); {
 	case err != nil:

@@ -54,6 +54,7 @@ type renderer struct {
 	helm       string
 	dir        string // for temporary files
 	kubernetes string // empty for Helm's default
+	hideValues func(message string, values []byte) string
 }
 
 // uses returns the images of a chart, including those of its hooks but not of its tests.
@@ -81,7 +82,8 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 		}
 		found, err := renderedUses(rendered)
 		if err != nil {
-			return nil, remoteError{fmt.Errorf("parsing the output of helm template: %w", err)}
+			return nil, remoteError{errors.New("parsing the output of helm template: " +
+				r.hideValues(err.Error(), c.MergedValues))}
 		}
 		uses = append(uses, found...)
 	}
@@ -101,7 +103,8 @@ func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte
 	case stdout.full:
 		return nil, fmt.Errorf("the output of helm template is %w", limited.TooLargeError{Limit: maxRendered})
 	case err != nil:
-		return nil, remoteError{fmt.Errorf("helm template failed (%w): %s", cmp.Or(ctx.Err(), err), stderr.content)}
+		return nil, remoteError{fmt.Errorf("helm template failed (%w): %s", cmp.Or(ctx.Err(), err),
+			r.hideValues(string(stderr.content), values))}
 	}
 	return stdout.content, nil
 }
