@@ -208,7 +208,7 @@ func (a applications) breakManifests(t *testing.T) {
 func (a applications) turnAddonsOff(t *testing.T) {
 	const page = "cat /opt/local-path-provisioner/*_web_pages/index.html"
 	a.writeFile(t, "cluster.yaml", a.oneNodeFile(t)+withoutAddons)
-	t.Log("\n" + a.converge(t))
+	mentions(t, a.converge(t), "will no longer be served", "will stay Pending")
 	if err := poll(t, time.Minute, "the add-ons to be removed", func() error {
 		left := a.kube(t, "get pods,deployments,daemonsets,services,ingressclasses,clusterroles -A -o name")
 		if strings.Contains(left, "traefik") || strings.Contains(left, "local-path") {

@@ -68,7 +68,11 @@ func (k Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		}
 		names, warnings = append(names, resource.DetailsOf[[]string](o)...), append(warnings, a.Warning)
 	}
-	return resource.Observed{State: resource.Present, Warning: strings.Join(warnings, ". ")}.WithDetails(names), nil
+	o := resource.Observed{State: resource.Present, Warning: strings.Join(warnings, ". ")}
+	if len(warnings) > 0 {
+		o.Remedy = "To keep an add-on, restore its field in the cluster file"
+	}
+	return o.WithDetails(names), nil
 }
 
 // clusterRoles returns the ClusterRoles of the add-ons, by component.
