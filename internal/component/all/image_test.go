@@ -58,7 +58,8 @@ func TestImages(t *testing.T) {
 
 // A control plane without workers runs everything, so it needs every image in a bundle.
 func TestEveryImageHasAComponent(t *testing.T) {
-	c := twoHosts(t, "network: {policy: true}\n")
+	c := twoHosts(t, "network: {policy: true}\naddons: {localStorage: {enabled: true}, ingress: {enabled: true}, "+
+		"loadBalancer: {addresses: [10.0.0.200]}}\n")
 	c.Hosts = c.Hosts[:1]
 	in := declared(c)
 	needed := in.All.Images(in, c.Hosts[0])

@@ -11,9 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/manifest"
 )
 
 // served is an in-memory API server, and the objects created in it.
@@ -70,7 +72,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects, addon.Removed: // these resources only delete objects
+	case kubeapi.Objects, addon.Removed, manifest.Pruned, helm.Removed: // these resources only delete objects
 		return nil
 	}
 	t.Fatalf("the test does not handle %s", r.ID())
