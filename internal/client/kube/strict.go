@@ -33,11 +33,13 @@ func (c *Client) ApplyStrict(ctx context.Context, object *unstructured.Unstructu
 	return c.result(result, err)
 }
 
-// IsSchemaViolation reports whether server-side apply found an unknown field, a value of the wrong type or a duplicate
-// list item. The API server reports these as internal errors.
+// IsSchemaViolation reports whether server-side apply found an unknown field, a value of the wrong type, a duplicate
+// list item, or a value that it cannot parse, such as the quantity "1GB". The API server reports these as internal
+// errors.
 func IsSchemaViolation(err error) bool {
 	return status(err) == http.StatusInternalServerError &&
-		strings.Contains(err.Error(), "failed to create typed patch object")
+		(strings.Contains(err.Error(), "failed to create typed patch object") ||
+			strings.Contains(err.Error(), "unable to convert unstructured object"))
 }
 
 // DeleteUnchanged is like Delete, but fails with a conflict if the object was modified or replaced since it was read.

@@ -33,7 +33,7 @@ var programs = flag.String("programs", "", "directory with etcd and kube-apiserv
 func TestRealAPIServer(t *testing.T) {
 	env, api := startAPIServer(t)
 	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
-		"redefinition": redefinition, "webhook": deadWebhook, "large": large}
+		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize}
 	maps.Copy(all, scenarios)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -62,6 +62,10 @@ func invalid(s *site) {
 		"stringData: {tls.key: hunter2}}",
 		"{apiVersion: v1, kind: Secret, metadata: {name: t}, stringdata: {a: hunter2}}")
 	s.wantPlan("data[tls.crt]: Required value", ".stringdata: field not declared", "!hunter", "!aHVudGVy")
+	s.list("shop", strings.Replace(deployment("a", ""), "cpu: 0.5", "memory: 1GB", 1))
+	s.wantPlan("blocked: shop.yaml:1: Deployment $NS/web", "quantities must match")
+	s.list("shop", "{apiVersion: v1, kind: ConfigMap, metadata: {name: c}, binaryData: {a: '%'}}")
+	s.wantPlan("blocked: shop.yaml:1: ConfigMap $NS/c", "illegal base64")
 	s.list("shop", configMap("fine", "one"), definition(sizeField, "v1"), thing("v1", "colour: red"))
 	s.wantFailure("shop.yaml:5: Thing $NS/t", "colour")
 	s.wantAbsent(configMap("fine", ""))
@@ -79,6 +83,19 @@ func immutable(s *site) {
 	s.wantFailure("field is immutable", "kubectl --namespace $NS delete deployment.apps web", "delete job.batch j",
 		"!hunter")
 	s.wantPresent(deployment("a", ""), job("x"))
+}
+
+// The StorageClass does not allow expansion, like that of the local storage add-on.
+func resize(s *site) {
+	claim := func(size string) string {
+		return "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c}, spec: {storageClassName: $NS, " +
+			"accessModes: [ReadWriteOnce], resources: {requests: {storage: " + size + "}}}}"
+	}
+	s.list("shop", storageClass, claim("1Gi"))
+	s.apply()
+	s.patch(claim("1Gi"), "{status: {phase: Bound, capacity: {storage: 1Gi}}}", "status")
+	s.list("shop", storageClass, claim("2Gi"))
+	s.wantPlan("blocked: shop.yaml:3: PersistentVolumeClaim $NS/c", "must support resize", "Restore the previous value")
 }
 
 func sharedFields(s *site) {

@@ -26,8 +26,13 @@ func isInvalid(err error) bool {
 		return !r.Unreachable
 	}
 	_, refused := errors.AsType[refusal](err)
-	return refused || kube.IsInvalid(err) || kube.IsSchemaViolation(err) ||
+	return refused || kube.IsInvalid(err) || kube.IsSchemaViolation(err) || cannotExpand(err) ||
 		apierrors.IsRequestEntityTooLargeError(err) || apierrors.IsMethodNotSupported(err)
+}
+
+// cannotExpand reports whether a claim's size was raised although its StorageClass does not allow volume expansion.
+func cannotExpand(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "must support resize")
 }
 
 // isDisconnected reports whether a request failed for a reason that has nothing to do with its object.
@@ -38,7 +43,7 @@ func isDisconnected(err error) bool {
 
 // changesImmutableField reports whether the API server rejected an update that a new object could make.
 func changesImmutableField(err error) bool {
-	return apierrors.IsInvalid(err) && kube.RefusalOf(err) == nil &&
+	return cannotExpand(err) || apierrors.IsInvalid(err) && kube.RefusalOf(err) == nil &&
 		slices.ContainsFunc([]string{"immutable", "Forbidden: updates to", "may not change", "cannot change",
 			"updates to parameters are forbidden"},
 			func(text string) bool { return strings.Contains(err.Error(), text) })
