@@ -1,6 +1,7 @@
 package manifests_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
@@ -11,7 +12,7 @@ var scenarios = map[string]func(*site){
 	"lifecycle": lifecycle, "secrets": secrets, "move": move, "rename": rename, "left-behind": leftBehind,
 	"proof": deletionNeedsProof, "unreadable": unreadableEntry, "owners": otherOwners, "duplicates": duplicates,
 	"create-once": createOnce, "hand-over": handOver, "interrupted": interrupted, "missing": missingPrerequisites,
-	"finalizers": finalizers,
+	"finalizers": finalizers, "exported": exported,
 }
 
 func TestScenarios(t *testing.T) {
@@ -71,6 +72,15 @@ func secrets(s *site) {
 	s.wantText(s.live(secret("")), `"data":{"a":"aHVudGVyMw=="}`)
 	s.list("shop", secret("pin: 123456"))
 	s.wantPlan("blocked: shop.yaml:1: Secret $NS/s: stringData.pin must be a string", "!123456")
+}
+
+// The output of "kubectl get" has the revision that the Deployment controller maintains.
+func exported(s *site) {
+	s.list("shop", strings.Replace(deployment("a", ""), "name: web", "name: web, resourceVersion: '5', "+
+		"annotations: {deployment.kubernetes.io/revision: '7'}", 1))
+	s.apply()
+	s.patch(deployment("a", ""), "{metadata: {annotations: {deployment.kubernetes.io/revision: '1'}}}")
+	s.wantEmptyPlan()
 }
 
 func move(s *site) {

@@ -29,6 +29,7 @@ func UserObject(text []byte) (*unstructured.Unstructured, error) {
 		unstructured.RemoveNestedField(u.Object, "metadata", name)
 	}
 	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", lastApplied)
+	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", "deployment.kubernetes.io/revision")
 	unstructured.RemoveNestedField(u.Object, "spec", "template", "metadata", "creationTimestamp")
 	if u.GetKind() == "ClusterRole" && u.Object["aggregationRule"] != nil {
 		delete(u.Object, "rules")
