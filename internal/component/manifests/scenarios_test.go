@@ -12,7 +12,7 @@ var scenarios = map[string]func(*site){
 	"lifecycle": lifecycle, "secrets": secrets, "move": move, "rename": rename, "left-behind": leftBehind,
 	"proof": deletionNeedsProof, "unreadable": unreadableEntry, "owners": otherOwners, "duplicates": duplicates,
 	"create-once": createOnce, "hand-over": handOver, "interrupted": interrupted, "missing": missingPrerequisites,
-	"finalizers": finalizers, "exported": exported,
+	"finalizers": finalizers, "exported": exported, "secret-values": secretValues,
 }
 
 func TestScenarios(t *testing.T) {
@@ -72,6 +72,23 @@ func secrets(s *site) {
 	s.wantText(s.live(secret("")), `"data":{"a":"aHVudGVyMw=="}`)
 	s.list("shop", secret("pin: 123456"))
 	s.wantPlan("blocked: shop.yaml:1: Secret $NS/s: stringData.pin must be a string", "!123456")
+}
+
+// secretValues changes secrets that are not in a Secret.
+func secretValues(s *site) {
+	objects := func(v string) []string {
+		return []string{
+			strings.Replace(deployment("a", ""), "image: i,", "image: i, args: [--db-password="+v+", --level="+v[6:]+
+				"], env: [{name: AWS_SECRET_ACCESS_KEY, value: "+v+"}, {name: DB_PASS, value: "+v+"}],", 1),
+			"{apiVersion: v1, kind: ConfigMap, metadata: {name: c}, data: {SECRET_KEY_BASE: " + v + ", " +
+				"DATABASE_URL: 'postgres://shop:" + v + "@db/shop'}}",
+		}
+	}
+	s.list("shop", objects("hunter1")...)
+	s.apply()
+	s.list("shop", objects("hunter2")...)
+	s.wantPlan("env[AWS_SECRET_ACCESS_KEY].value", "env[DB_PASS].value", "data.SECRET_KEY_BASE", "data.DATABASE_URL",
+		"--level=2", "!hunter")
 }
 
 // The output of "kubectl get" has the revision that the Deployment controller maintains.

@@ -217,11 +217,11 @@ func yamlOf(v any) string {
 // secrets decides which values are hidden for a kind of object.
 type secrets string
 
-// hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"), and
-// private keys.
+// hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"),
+// private keys, and flags and URLs that contain a secret.
 func (s secrets) hide(path, value string) bool {
 	if s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData.")) ||
-		strings.Contains(value, "PRIVATE KEY-----") {
+		strings.Contains(value, "PRIVATE KEY-----") || embedsSecret(value) {
 		return true
 	}
 	// Like kubectl, other tools keep a JSON copy of the object in an annotation.
@@ -231,10 +231,22 @@ func (s secrets) hide(path, value string) bool {
 	// The value of an environment variable is judged by the variable's name: env[DB_PASSWORD].value.
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(path, ".value"), "]"))
 	name = strings.NewReplacer("_", "", "-", "").Replace(name[strings.LastIndexAny(name, ".[")+1:])
-	return slices.ContainsFunc([]string{"token", "password", "passwd", "secret", "apikey", "privatekey", "secretkey",
-		"credentials"}, func(like string) bool {
+	// Users name variables and the keys of ConfigMaps. The same test would hide API fields such as secretName.
+	if (strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")) && resource.NamesSecret(name) {
+		return true
+	}
+	return slices.ContainsFunc([]string{"token", "password", "passwd", "passphrase", "secret", "apikey", "accesskey",
+		"privatekey", "secretkey", "credentials"}, func(like string) bool {
 		return strings.HasSuffix(name, like)
 	})
+}
+
+// embedsSecret reports whether a one-line value is a flag such as --password=…, or has a URL with credentials.
+func embedsSecret(value string) bool {
+	flag, _, hasValue := strings.Cut(value, "=")
+	secretFlag := hasValue && strings.HasPrefix(flag, "-") && resource.NamesSecret(flag)
+	return (secretFlag || strings.Contains(value, "://")) && !strings.Contains(value, "\n") &&
+		resource.Mask(value) != value
 }
 
 // masked returns a copy of part of an object with secret values hidden.
