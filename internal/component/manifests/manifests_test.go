@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -116,6 +117,31 @@ func TestWebhookIsRetried(t *testing.T) {
 	s.wantPlan("!blocked")
 	s.apply()
 	s.wantText(s.status(), "shop is not-ready: Deployment ns/web: 0 of 1 Pods are up to date")
+}
+
+// The entry registers a webhook for an object that it has just applied, and that only a dry run can verify.
+func TestOwnWebhookIsAwaited(t *testing.T) {
+	s, a := fakeSite(t)
+	var registered bool
+	var failures atomic.Int32
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		write := r.Method == http.MethodPatch
+		registered = registered || write && strings.Contains(r.URL.Path, "webhookconfigurations/") &&
+			!r.URL.Query().Has("dryRun")
+		if !registered || !write || !strings.Contains(r.URL.Path, "/namespaces/ns/") || failures.Add(-1) < 0 {
+			return nil
+		}
+		return &kubetest.Failure{Code: http.StatusInternalServerError,
+			Message: `Internal error occurred: failed calling webhook "a.test": connection refused`}
+	})
+	objects := []string{"{apiVersion: v1, kind: ConfigMap, metadata: {name: a, annotations: null}}",
+		"{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: w}}"}
+	failures.Store(1000)
+	s.list("shop", objects...).Timeout = "1s"
+	s.wantFailure("the objects were applied, but webhook a.test does not respond (waited for 1s)")
+	failures.Store(0)
+	s.list("shop", objects...)
+	s.apply()
 }
 
 // An object that cannot be read is not absent. Other entries are not affected.

@@ -78,6 +78,9 @@ func (a applier) run(ctx context.Context, d difference) error {
 	if err := a.applyAll(ctx, pending[definitions:]); err != nil {
 		return err
 	}
+	if err := a.awaitWebhooks(ctx); err != nil {
+		return err
+	}
 	// The step's probe cannot check these objects, because they may be gone by the time of the next plan.
 	transient := a.expiringJobs()
 	if a.CreateOnce {
@@ -180,6 +183,24 @@ func (a applier) validate(ctx context.Context, objects []Object) error {
 	})
 	if why != "" {
 		return errors.New(why)
+	}
+	return err
+}
+
+// awaitWebhooks waits until the entry's own webhooks allow the dry runs that verify its objects after Apply. Their Pods
+// may have only just been created.
+func (a applier) awaitWebhooks(ctx context.Context) error {
+	if a.CreateOnce || !slices.ContainsFunc(refsOf(a.Objects), isWebhookConfiguration) {
+		return nil
+	}
+	// Requests use the outer context, so that the time limit never cuts off an attempt.
+	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(context.Context) (string, error) {
+		x := examination{Entry: a.Entry, client: a.client}
+		_, _, err := x.run(ctx)
+		return x.webhooks.reason(), kubeapi.MarkTransient(err)
+	})
+	if why != "" {
+		return fmt.Errorf("the objects were applied, but %s (waited for %s)", why, a.Wait)
 	}
 	return err
 }

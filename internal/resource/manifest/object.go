@@ -85,9 +85,11 @@ func describe(r kube.Ref) string { return kube.OneLine(r.String()) }
 
 // Kinds with their groups, as kindName returns them.
 const (
-	namespaceKind = "Namespace"
-	crdKind       = "CustomResourceDefinition.apiextensions.k8s.io"
-	jobKind       = "Job.batch"
+	namespaceKind  = "Namespace"
+	crdKind        = "CustomResourceDefinition.apiextensions.k8s.io"
+	jobKind        = "Job.batch"
+	mutatingKind   = "MutatingWebhookConfiguration.admissionregistration.k8s.io"
+	validatingKind = "ValidatingWebhookConfiguration.admissionregistration.k8s.io"
 )
 
 // kindOrder lists kinds in the order in which they are applied, so that objects exist before their users and before
@@ -100,8 +102,7 @@ var kindOrder = []string{
 	"ClusterRole.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io",
 	"Role.rbac.authorization.k8s.io", "RoleBinding.rbac.authorization.k8s.io",
 	"Service", "DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", jobKind, "CronJob.batch",
-	"APIService.apiregistration.k8s.io", "MutatingWebhookConfiguration.admissionregistration.k8s.io",
-	"ValidatingWebhookConfiguration.admissionregistration.k8s.io",
+	"APIService.apiregistration.k8s.io", mutatingKind, validatingKind,
 }
 
 // rank returns the position of an object's kind in kindOrder, or the length of that list.
@@ -115,6 +116,10 @@ func rank(r kube.Ref) int {
 // isDefinition reports whether an object is a Namespace or a CustomResourceDefinition. The API server cannot check
 // other objects until these exist.
 func isDefinition(r kube.Ref) bool { return kindName(r) == namespaceKind || kindName(r) == crdKind }
+
+func isWebhookConfiguration(r kube.Ref) bool {
+	return kindName(r) == mutatingKind || kindName(r) == validatingKind
+}
 
 // requestsAtOnce is the number of objects that are read or written concurrently.
 const requestsAtOnce = 8

@@ -111,3 +111,13 @@ func (d *deadWebhooks) try(r kube.Ref, request func() error) error {
 	}
 	return err
 }
+
+// reason names the webhooks that did not respond, or returns "".
+func (d *deadWebhooks) reason() string {
+	var reasons []string
+	for _, err := range d.failures.Range {
+		reasons = append(reasons, kube.RefusalOf(err.(error)).By()+" does not respond")
+	}
+	slices.Sort(reasons)
+	return summarize(slices.Compact(reasons))
+}
