@@ -28,9 +28,10 @@ type parameter struct {
 	limit bool
 }
 
+// Reasons why a host works without a parameter. plan shows them for parameters that it skips.
 const (
-	fewer   = "it only counts where there is much more of it than usual"
-	network = "it only counts for very many connections at once"
+	scale   = "this limit matters only on hosts with many Pods or in large networks"
+	network = "this setting matters only under heavy network load"
 )
 
 // parameters are set on every host. They follow guides B (worker tuning) and C (kernel parameters for all hosts), with
@@ -56,13 +57,13 @@ var parameters = []parameter{
 
 	{"vm.max_map_count", "1048576",
 		"Databases such as Elasticsearch refuse to start with the kernel's 65530; newer distributions have this.",
-		"B: 262144", "only such databases need it", "", true},
+		"B: 262144", "only databases such as Elasticsearch need it", "", true},
 	{"fs.inotify.max_user_instances", "8192",
 		"The kubelet, the runtime and whoever follows logs take some each; the kernel's 128 are used up by some " +
-			"dozens of Pods.", "B", fewer, "", true},
+			"dozens of Pods.", "B", scale, "", true},
 	{"fs.inotify.max_user_watches", "1048576",
 		"Programs in Pods that watch files share them; it is the most that Linux gives by itself, on large hosts.",
-		"B: 524288, C: 89100", fewer, "", true},
+		"B: 524288, C: 89100", scale, "", true},
 
 	{"net.core.somaxconn", "32768",
 		"Connections that come all at once to API servers, balancers and ingresses wait, and are not refused.",
@@ -79,12 +80,12 @@ var parameters = []parameter{
 	{"net.core.wmem_max", "16777216", "Programs that ask for large buffers to send from get them.", "B", network, "",
 		true},
 	{"net.ipv4.neigh.default.gc_thresh1", "2048",
-		"Neighbours, Pods among them, are remembered without being looked through while there are so few.", "B", fewer,
+		"Neighbours, Pods among them, are remembered without being looked through while there are so few.", "B", scale,
 		"", true},
-	{"net.ipv4.neigh.default.gc_thresh2", "4096", "So many neighbours stay for long.", "B", fewer, "", true},
+	{"net.ipv4.neigh.default.gc_thresh2", "4096", "So many neighbours stay for long.", "B", scale, "", true},
 	{"net.ipv4.neigh.default.gc_thresh3", "8192",
 		"Beyond so many neighbours, new ones are not reached; the kernel's 1024 are few for a network of hundreds of " +
-			"hosts.", "B", fewer, "", true},
+			"hosts.", "B", scale, "", true},
 	{"net.ipv4.tcp_keepalive_time", "600",
 		"Whether a silent peer still lives is asked after 10 minutes and not 2 hours, before balancers and firewalls " +
 			"forget the connection.", "C", network, "", false},
@@ -96,10 +97,10 @@ var parameters = []parameter{
 	{"net.ipv4.tcp_fastopen", "3", "Programs that ask for it save a round trip, as clients and as servers.", "B",
 		network, "", false},
 	{"net.core.bpf_jit_enable", "1", "BPF programs of the kernel's network run compiled.", "B",
-		"most kernels do so always", "", false},
+		"most kernels always compile BPF programs", "", false},
 	{"net.core.bpf_jit_harden", "1",
 		"BPF programs of users without privileges cannot smuggle code in; hardened hosts have 2, for all users.", "B",
-		"most kernels let no such user load any", "", true},
+		"most kernels do not let unprivileged users load BPF programs", "", true},
 }
 
 // Guides B and C also set the following parameters. Kubewright sets them only if the cluster file asks for it:
