@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -140,7 +139,7 @@ func attachLoop(file string) (device *os.File, err error) {
 
 // install writes the machine's identity to a fresh disk: hostname, machine ID, network configuration and SSH keys. It
 // does nothing on a disk that is already installed.
-func (s *Set) install(m machine, n subnet) error {
+func (s *Set) install(m machine, n network) error {
 	const done = diskMount + "/installed"
 	if _, err := os.Stat(done); err == nil {
 		return nil
@@ -165,7 +164,7 @@ func (s *Set) install(m machine, n subnet) error {
 		{"etc/hosts", "127.0.0.1 localhost\n127.0.1.1 " + m.Name +
 			"\n\n::1 localhost ip6-localhost ip6-loopback\nff02::1 ip6-allnodes\nff02::2 ip6-allrouters\n", 0o644},
 		{"etc/machine-id", fmt.Sprintf("%x\n", id), 0o444},
-		{"etc/systemd/network/eth0.network", networkUnit(n, m.Index), 0o644},
+		{"etc/systemd/network/eth0.network", n.unit(m.Index), 0o644},
 		{"etc/ssh/ssh_host_ed25519_key", string(hostKey), 0o600},
 		{"root/.ssh/authorized_keys", string(clientKey), 0o600},
 		{"home/admin/.ssh/authorized_keys", string(clientKey), 0o600},
@@ -194,11 +193,6 @@ func (s *Set) install(m machine, n subnet) error {
 		return err
 	}
 	return os.WriteFile(done, nil, 0o600)
-}
-
-func networkUnit(n subnet, index int) string {
-	return fmt.Sprintf("[Match]\nName=eth0\n\n[Network]\nAddress=%s\nGateway=%s\nLLDP=no\nIPv6AcceptRA=no\n",
-		netip.PrefixFrom(n.machine(index), n.machines().Bits()), n.gateway())
 }
 
 // sizeOnDisk returns the space that a file occupies, which for a sparse file is less than its length. It returns 0 for

@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,9 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if o.Memory != 0 && o.Memory < 64<<20 {
 		return invalid("invalid memory limit of %d bytes: expected at least 64 MiB, or 0 for no limit", o.Memory)
 	}
+	if err := checkIPFamily(o.IPFamily); err != nil {
+		return err
+	}
 	if err := s.checkRequirements(); err != nil {
 		return err
 	}
@@ -61,9 +65,13 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err != nil {
 		return err
 	}
-	st, err := s.claimSubnet(ctx)
+	st, err := s.claimSubnet(ctx, o.IPFamily)
 	if err != nil {
 		return err
+	}
+	if family := cmp.Or(st.Family, IPv4); o.IPFamily != "" && o.IPFamily != family {
+		return invalid("cannot change the IP family of set %s from %s to %s; use another set (--set), or remove this "+
+			"one first: kubewright machines down --all --set %[1]s", s.config.Name, family, o.IPFamily)
 	}
 	if err := ensureKey(s.IdentityFile(), "machines-"+s.config.Name); err != nil {
 		return err
@@ -72,7 +80,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := s.writeSSHFiles(st.Subnet); err != nil {
+	if err := s.writeSSHFiles(st.network); err != nil {
 		return err
 	}
 	return s.start(ctx, st, wanted)
@@ -173,7 +181,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 			return err
 		}
 		if !running {
-			s.config.Progress(m.Name, fmt.Sprintf("reachable at %s after %.1f s", st.Subnet.machine(m.Index),
+			s.config.Progress(m.Name, fmt.Sprintf("reachable at %s after %.1f s", st.addresses(m.Index)[0],
 				time.Since(began).Seconds()))
 		}
 		return nil
@@ -427,7 +435,7 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 		return err
 	}
 	if len(left) > 0 {
-		if err := s.writeSSHFiles(st.Subnet); err != nil {
+		if err := s.writeSSHFiles(st.network); err != nil {
 			return err
 		}
 		return s.reapplyTraffic(st)

@@ -39,7 +39,9 @@ const (
 type Status struct {
 	Name    string     `json:"name"`
 	State   State      `json:"state"`
-	Address netip.Addr `json:"address"`
+	Address netip.Addr `json:"address"` // the address for SSH: IPv4, unless the set has only IPv6
+	// AddressIPv6 is the zero value if the set has only IPv4.
+	AddressIPv6 netip.Addr `json:"addressIPv6,omitzero"`
 	Hardware
 	DiskUsed int64    `json:"diskUsed"`           // bytes that the disk occupies on the container host
 	LinkRate int64    `json:"linkRate,omitempty"` // bandwidth limit in bit/s per direction; 0 means no limit

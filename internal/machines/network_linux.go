@@ -18,8 +18,8 @@ import (
 // A set's network is a network namespace that contains a bridge, to which the machines are connected, and a veth link
 // to the container host. The namespace has routes only to its machines and to the container host's address on that
 // link. Any other packet fails there with "network unreachable", even if the container host forwards traffic. Strict
-// reverse-path filtering drops packets with a source address outside the set. No firewall rule is needed. The container
-// host gets only one link and one route, and both disappear with the namespace.
+// reverse-path filtering drops packets with a source address outside the set. IPv4 needs no firewall rule. The
+// container host gets only one link with its routes, which disappear with the namespace.
 const (
 	switchName = "switch"
 	wireName   = "outside"
@@ -42,19 +42,25 @@ func (s *Set) connectNetwork(st state) error {
 		return fmt.Errorf("connecting the set's network to this computer: %w", err)
 	}
 	err = inNetns(ns, func() error {
+		// The bridge forwards IPv6 between machines in any case, and connectIPv6 turns it on where the gateway needs
+		// it. Writing to "all" would remove the IPv6 addresses of a running set.
+		withoutIPv6 := "all"
+		if st.hasIPv6() {
+			withoutIPv6 = "default"
+		}
 		for name, value := range map[string]string{
-			"ipv4/ip_forward":              "1",
-			"ipv4/conf/all/rp_filter":      "1",
-			"ipv4/conf/default/rp_filter":  "1",
-			"ipv4/conf/all/send_redirects": "0",
-			"ipv6/conf/all/disable_ipv6":   "1", // the bridge still forwards IPv6 between machines
+			"ipv4/ip_forward":                            "1",
+			"ipv4/conf/all/rp_filter":                    "1",
+			"ipv4/conf/default/rp_filter":                "1",
+			"ipv4/conf/all/send_redirects":               "0",
+			"ipv6/conf/" + withoutIPv6 + "/disable_ipv6": "1",
 		} {
 			if err := os.WriteFile(filepath.Join("/proc/sys/net", name), []byte(value), 0o644); err != nil &&
 				!errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
-		if err := s.setUpBridge(st.Subnet); err != nil {
+		if err := s.setUpBridge(st.network); err != nil {
 			return err
 		}
 		// The first ARP request reaches a booting machine before it can reply, so retransmit quickly.
@@ -62,6 +68,11 @@ func (s *Set) connectNetwork(st state) error {
 	})
 	if err != nil {
 		return fmt.Errorf("creating the set's bridge: %w", err)
+	}
+	if st.hasIPv6() {
+		if err := s.connectIPv6(st.Subnet, ns); err != nil {
+			return fmt.Errorf("setting up IPv6 in the set's network: %w", err)
+		}
 	}
 	return s.applyTraffic(st.Cuts)
 }
@@ -122,7 +133,8 @@ func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
 	})
 }
 
-func (s *Set) setUpBridge(n subnet) error {
+func (s *Set) setUpBridge(nw network) error {
+	n := nw.Subnet
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
 		return err
@@ -133,8 +145,13 @@ func (s *Set) setUpBridge(n subnet) error {
 	snooping := false // there is no IGMP querier, and multicast (VRRP) must reach all machines
 	bridge, err := netlink.LinkByName(switchName)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
-		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: switchName},
-			MulticastSnooping: &snooping}); err != nil {
+		attrs := netlink.LinkAttrs{Name: switchName}
+		if nw.hasIPv6() {
+			// By default, a bridge takes the lowest MAC address of its ports, which changes when machines restart.
+			// The other machines would keep the old one in their IPv6 neighbor caches for half a minute.
+			attrs.HardwareAddr = n.hardwareAddr(maxMachines)
+		}
+		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attrs, MulticastSnooping: &snooping}); err != nil {
 			return err
 		}
 		bridge, err = netlink.LinkByName(switchName)
@@ -162,7 +179,7 @@ func (s *Set) setUpBridge(n subnet) error {
 
 // plugIn creates a machine's network for one boot: a new namespace with one device, eth0, connected to the set's
 // bridge.
-func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, error) {
+func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, error) {
 	var own netns.NsHandle
 	if err := onThread(func() (err error) { own, err = netns.New(); return err }); err != nil {
 		return 0, err
@@ -181,7 +198,7 @@ func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, e
 		}
 		if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: m.port(),
 			MasterIndex: bridge.Attrs().Index}, PeerName: "eth0", PeerNamespace: netlink.NsFd(own),
-			PeerHardwareAddr: n.hardwareAddr(m.Index)}); err != nil {
+			PeerHardwareAddr: n.Subnet.hardwareAddr(m.Index)}); err != nil {
 			return err
 		}
 		port, err := netlink.LinkByName(m.port())
@@ -190,6 +207,10 @@ func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, e
 		}
 		return netlink.LinkSetUp(port)
 	})
+	if err == nil && n.hasIPv6() {
+		// Duplicate address detection would delay each address by up to two seconds.
+		err = inNetns(own, func() error { return setIPv6Sysctl("conf/eth0/accept_dad", "0") })
+	}
 	if err == nil {
 		err = s.shape(m, set, own)
 	}

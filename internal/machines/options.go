@@ -6,6 +6,9 @@ type UpOptions struct {
 	NamePrefix string // start of the machine names: lower-case letters, digits and hyphens
 	Hardware          // resource limits of new machines
 	Debian     int    // Debian version of new machines; 0 means DefaultDebian
+	// IPFamily is the IP family of a new set, and must match that of an existing set. Empty means IPv4 for a new set,
+	// and matches any existing set.
+	IPFamily IPFamily
 	// SetCPUs and SetMemory apply the CPU and memory limits to existing machines too.
 	SetCPUs, SetMemory bool
 }

@@ -32,7 +32,7 @@ type Set struct {
 
 // state is a set's stored state, the content of its set.json.
 type state struct {
-	Subnet subnet `json:"subnet"`
+	network
 	// Cuts lists the simulated network partitions, as sorted pairs of machines that cannot reach each other. "*" means
 	// all machines.
 	Cuts [][2]string `json:"cuts,omitempty"`
@@ -247,8 +247,11 @@ func (s *Set) List() ([]Status, error) {
 	}
 	var list []Status
 	for _, m := range all {
-		status := Status{Name: m.Name, Address: st.Subnet.machine(m.Index), Hardware: m.Hardware, LinkRate: m.LinkRate,
+		status := Status{Name: m.Name, Address: st.addresses(m.Index)[0], Hardware: m.Hardware, LinkRate: m.LinkRate,
 			State: Stopped, CutFrom: cutFrom(st.Cuts, m.Name)}
+		if st.hasIPv6() {
+			status.AddressIPv6 = st.Subnet.machineIPv6(m.Index)
+		}
 		running, err := s.running(m.Name)
 		if err != nil {
 			return nil, err
@@ -321,7 +324,7 @@ func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 }
 
 // claimSubnet chooses the subnet of a new set, under a lock that all sets on this computer share.
-func (s *Set) claimSubnet(ctx context.Context) (state, error) {
+func (s *Set) claimSubnet(ctx context.Context, family IPFamily) (state, error) {
 	if st, err := s.load(); !errors.As(err, &noSetError{}) {
 		return st, err
 	}
@@ -338,7 +341,10 @@ func (s *Set) claimSubnet(ctx context.Context) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	st := state{Subnet: n}
+	st := state{network: network{Subnet: n}}
+	if family != IPv4 {
+		st.Family = family
+	}
 	return st, s.save(st)
 }
 

@@ -264,7 +264,7 @@ func TestSSHFiles(t *testing.T) {
 	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "r"); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.writeSSHFiles(3); err != nil {
+	if err := s.writeSSHFiles(network{Subnet: 3}); err != nil {
 		t.Fatal(err)
 	}
 	known, err := os.ReadFile(s.KnownHosts())

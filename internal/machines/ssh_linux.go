@@ -116,7 +116,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	address := net.JoinHostPort(st.Subnet.machine(picked[0].Index).String(), "22")
+	address := net.JoinHostPort(st.addresses(picked[0].Index)[0].String(), "22")
 	conn, err := dialWithRetries(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to machine %s: %w", name, err)
@@ -199,7 +199,7 @@ func readKey(path string) (ssh.Signer, error) {
 }
 
 // writeSSHFiles writes the ssh_config and known_hosts files with which ssh reaches and trusts the machines.
-func (s *Set) writeSSHFiles(n subnet) error {
+func (s *Set) writeSSHFiles(n network) error {
 	all, err := s.machines()
 	if err != nil {
 		return err
@@ -207,13 +207,13 @@ func (s *Set) writeSSHFiles(n subnet) error {
 	var config, known strings.Builder
 	fmt.Fprintf(&config, "# Local machines of set %s: ssh -F %s NAME\n", s.config.Name, s.SSHConfig())
 	for _, m := range all {
-		address := n.machine(m.Index)
+		addresses := n.addresses(m.Index)
 		host, err := readKey(s.machineFile(m.Name, hostKeyFile))
 		if err != nil {
 			return err
 		}
-		known.WriteString(knownHost(address, m.Name, host.PublicKey()))
-		fmt.Fprintf(&config, "Host %s\n  HostName %s\n", m.Name, address)
+		known.WriteString(knownHost(addresses, m.Name, host.PublicKey()))
+		fmt.Fprintf(&config, "Host %s\n  HostName %s\n", m.Name, addresses[0])
 	}
 	fmt.Fprintf(&config,
 		"Host *\n  User root\n  IdentityFile %s\n  IdentitiesOnly yes\n  UserKnownHostsFile %s\n"+
@@ -225,6 +225,10 @@ func (s *Set) writeSSHFiles(n subnet) error {
 	return writeFile(s.KnownHosts(), []byte(known.String()), 0o600)
 }
 
-func knownHost(address netip.Addr, name string, key ssh.PublicKey) string {
-	return fmt.Sprintf("%s,%s %s", address, name, ssh.MarshalAuthorizedKey(key))
+func knownHost(addresses []netip.Addr, name string, key ssh.PublicKey) string {
+	var hosts []string
+	for _, a := range addresses {
+		hosts = append(hosts, a.String())
+	}
+	return fmt.Sprintf("%s,%s %s", strings.Join(hosts, ","), name, ssh.MarshalAuthorizedKey(key))
 }

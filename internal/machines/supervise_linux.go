@@ -89,7 +89,7 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	if err := s.mountDisk(m); err != nil {
 		return err
 	}
-	if err := s.install(m, st.Subnet); err != nil {
+	if err := s.install(m, st.network); err != nil {
 		return fmt.Errorf("installing the machine: %w", err)
 	}
 	for {
@@ -98,7 +98,7 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 		if err := readJSON(s.machineFile(name, "machine.json"), &m); err != nil {
 			return err
 		}
-		again, err := s.boot(ctx, m, st.Subnet, g, set)
+		again, err := s.boot(ctx, m, st.network, g, set)
 		if err != nil || !again {
 			return err
 		}
@@ -125,7 +125,7 @@ func (s *Set) leaveMounts() error {
 }
 
 // boot runs the machine until it powers off or reboots, and reports whether it rebooted.
-func (s *Set) boot(ctx context.Context, m machine, n subnet, g cgroup, set netns.NsHandle) (again bool, err error) {
+func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netns.NsHandle) (again bool, err error) {
 	own, err := s.plugIn(m, n, set)
 	if err != nil {
 		return false, err

@@ -85,8 +85,13 @@ func (s *Set) applyTraffic(cuts [][2]string) error {
 	for _, m := range all {
 		ports[m.Name] = m.port()
 	}
+	return s.loadRules(trafficRules(cuts, ports))
+}
+
+// loadRules loads an nftables ruleset in the set's network namespace.
+func (s *Set) loadRules(rules string) error {
 	nft := exec.Command("nsenter", "--net="+s.netnsPath(), "nft", "-f", "-")
-	nft.Stdin = strings.NewReader(trafficRules(cuts, ports))
+	nft.Stdin = strings.NewReader(rules)
 	var said bytes.Buffer
 	nft.Stderr = &said
 	if err := nft.Run(); err != nil {

@@ -35,11 +35,18 @@ func table(w io.Writer, list []machines.Status) error {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "NAME\tSTATE\tADDRESS\tCPUS\tMEMORY\tDISK\tLINK")
 	for _, m := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s of %s\t%s\n", m.Name, m.State, m.Address,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s of %s\t%s\n", m.Name, m.State, addresses(m),
 			orAll(strconv.FormatFloat(m.CPUs, 'g', -1, 64)), orAll(ui.Bytes(m.Memory)),
 			ui.Bytes(m.DiskUsed), ui.Bytes(m.Disk), link(m))
 	}
 	return t.Flush()
+}
+
+func addresses(m machines.Status) string {
+	if m.AddressIPv6.IsValid() && m.AddressIPv6 != m.Address {
+		return m.Address.String() + "," + m.AddressIPv6.String()
+	}
+	return m.Address.String()
 }
 
 func orAll(limit string) string {

@@ -37,7 +37,8 @@ Each has its own systemd, sshd, network, resource limits and disk. Besides root,
 can reach only each other and this computer.
 
 Machines are grouped into sets, so that several users can share one computer. The default set is named after your
-login name, even under sudo. Each set gets its own address range from 198.18.0.0/15.
+login name, even under sudo. Each set gets its own address range from 198.18.0.0/15 and, with
+IPv6, from fd6b:198::/32.
 
 These commands require root and a few Debian packages. "kubewright machines up" reports any that are missing.`,
 		Example: `  kubewright machines up --count 5          # create five machines, m1 to m5

@@ -13,6 +13,7 @@ import (
 func newUp(f *setFlags) *cobra.Command {
 	o := machines.UpOptions{Hardware: machines.DefaultHardware()}
 	memory, disk := bytesValue(o.Memory), bytesValue(o.Disk)
+	var family string
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Create machines, and start stopped ones",
@@ -27,6 +28,9 @@ On first use, it builds a root file system from this computer's Debian package s
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Memory, o.Disk = int64(memory), int64(disk)
 			o.SetCPUs, o.SetMemory = c.Flags().Changed("cpus"), c.Flags().Changed("memory")
+			if c.Flags().Changed("ip-family") {
+				o.IPFamily = machines.IPFamily(family)
+			}
 			return f.run(c, func(set Set) error {
 				if err := set.Up(c.Context(), o); err != nil {
 					return err
@@ -50,6 +54,8 @@ On first use, it builds a root file system from this computer's Debian package s
 	c.Flags().Var(&memory, "memory", "memory limit for each machine; 0 means no limit")
 	c.Flags().Var(&disk, "disk", "disk size of each new machine; space is allocated on demand")
 	c.Flags().IntVar(&o.Debian, "debian", machines.DefaultDebian, "Debian version of new machines: 12 or 13")
+	c.Flags().StringVar(&family, "ip-family", string(machines.IPv4),
+		"IP family of a new set: ipv4, dual or ipv6; an existing set keeps its family")
 	return c
 }
 
