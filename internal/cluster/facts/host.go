@@ -99,6 +99,8 @@ type Host struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Interfaces lists the interfaces of these addresses, in the kernel's order.
 	Interfaces []Interface `json:"interfaces,omitempty"`
+	// Autoconfigured lists the interfaces that depend on the kernel's processing of IPv6 router advertisements.
+	Autoconfigured []AutoconfiguredLink `json:"autoconfigured,omitempty"`
 	// Networks lists the host's addresses and routes, except default routes and what known network plugins, kube-proxy
 	// and DNS caches create on their own interfaces.
 	Networks []Network `json:"networks,omitempty"`
@@ -142,6 +144,8 @@ type Interface struct {
 	Addresses []netip.Prefix `json:"addresses"`
 	// Transient lists the addresses that can disappear: temporary and deprecated ones, and virtual IPs.
 	Transient []netip.Addr `json:"transient,omitempty"`
+	// IPv6Sources lists the addresses from which the host may open IPv6 connections.
+	IPv6Sources IPv6Sources `json:"ipv6Sources,omitzero"`
 	// MTU is in bytes, or 0 if it is unknown.
 	MTU int `json:"mtu,omitempty"`
 }
@@ -159,15 +163,7 @@ func (h Host) InterfaceOf(a netip.Addr) (name string, prefix netip.Prefix, found
 }
 
 // MTUOf returns the MTU of the interface that has an address, or 0 if it is unknown.
-func (h Host) MTUOf(a netip.Addr) int {
-	name, _, _ := h.InterfaceOf(a)
-	for _, i := range h.Interfaces {
-		if i.Name == name {
-			return i.MTU
-		}
-	}
-	return 0
-}
+func (h Host) MTUOf(a netip.Addr) int { return h.InterfaceWith(a).MTU }
 
 // OS identifies the operating system, as in os-release(5).
 type OS struct {

@@ -19,6 +19,8 @@ type KernelConfig struct {
 	DisabledModules []ConfigFile `json:"disabledModules,omitempty"`
 	// NoForwarding reports whether net.ipv4.ip_forward is currently 0.
 	NoForwarding bool `json:"noForwarding,omitempty"`
+	// NoIPv6Forwarding reports whether net.ipv6.conf.all.forwarding is currently 0.
+	NoIPv6Forwarding bool `json:"noIPv6Forwarding,omitempty"`
 }
 
 // ConfigFile holds the settings of one file, in the order of its lines.

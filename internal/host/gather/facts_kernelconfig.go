@@ -43,6 +43,8 @@ func (g *gatherer) kernelConfig(firewall string) facts.KernelConfig {
 		facts.ConfigFile{Path: "/proc/cmdline", Settings: parseCommandLine(g.configText("/proc/cmdline"))})
 	forwarding, _ := g.env.Kernel.Sysctl("net.ipv4.ip_forward") // the plan reports an unreadable parameter
 	k.NoForwarding = forwarding == "0"
+	forwarding, _ = g.env.Kernel.Sysctl("net.ipv6.conf.all.forwarding")
+	k.NoIPv6Forwarding = forwarding == "0"
 	return k
 }
 

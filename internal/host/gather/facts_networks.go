@@ -27,9 +27,11 @@ func (g *gatherer) network(f *facts.Host) {
 	}
 	f.Addresses, f.Interfaces, err = addresses(links, routes)
 	g.recordError(err)
-	// An incomplete list can only hide a warning, so it is no reason to fail the host.
+	// The list is incomplete only if addresses keep changing, as on a node that starts many Pods. That is no reason to
+	// fail the host.
 	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	f.Networks = networks(links, all, routes)
+	g.ipv6(f, links, all, routes)
 }
 
 // clusterLinks matches the interfaces of flannel, Calico, Cilium, kube-proxy, kube-router and node-local DNS caches.

@@ -1,0 +1,122 @@
+package gather
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// autoconfiguredLinks returns the interfaces that depend on the kernel's processing of router advertisements, sorted
+// by name. An interface that Kubewright's sysctl file already names stays in the list even if its routes have expired.
+// Otherwise a run during a router outage would make the host ignore advertisements permanently.
+func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink.Addr,
+	routes []netlink.Route) []facts.AutoconfiguredLink {
+	learned := map[int]bool{}
+	for _, r := range routes {
+		if r.Protocol == unix.RTPROT_RA {
+			learned[r.LinkIndex] = true
+		}
+	}
+	for _, a := range addresses {
+		if ip := prefixOf(a.IPNet).Addr(); ip.Is6() && ip.IsGlobalUnicast() && a.Flags&unix.IFA_F_PERMANENT == 0 {
+			learned[a.LinkIndex] = true
+		}
+	}
+	managed := parseSysctls(g.configText(facts.SysctlFilePath))
+	var list []facts.AutoconfiguredLink
+	for _, l := range links {
+		link := facts.AutoconfiguredLink{Name: l.Attrs().Name}
+		name := link.AcceptRA()
+		known := slices.ContainsFunc(managed, func(s facts.Setting) bool { return s.Name == name && s.Value == "2" })
+		if !known && !learned[l.Attrs().Index] || clusterLinks.MatchString(link.Name) {
+			continue
+		}
+		if value, _ := g.env.Kernel.Sysctl(name); value == "1" || value == "2" { // unreadable if the link is gone
+			link.ResetBy = g.ifupdownReset(link.Name)
+			list = append(list, link)
+		}
+	}
+	slices.SortFunc(list, func(a, b facts.AutoconfiguredLink) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}
+
+// ifupdownReset returns the file and line of the stanza that sets accept_ra to 1 on an interface, or "". It reads only
+// the default locations, and does not follow "source" lines.
+func (g *gatherer) ifupdownReset(link string) string {
+	const dir = "/etc/network/interfaces.d"
+	paths := []string{"/etc/network/interfaces"}
+	names, _ := g.env.Files.List(dir) // most hosts have no ifupdown
+	for _, name := range names {
+		paths = append(paths, path.Join(dir, name))
+	}
+	for _, file := range paths {
+		if line := resettingStanza(g.configText(file), link); line > 0 {
+			return fmt.Sprintf("%s:%d", file, line)
+		}
+	}
+	return ""
+}
+
+// resettingStanza returns the line of the inet6 stanza of interfaces(5) that sets accept_ra to 1 on an interface, or 0.
+// That value is the default of the dhcp method.
+func resettingStanza(text, link string) int {
+	stanza, resets := 0, false // stanza is 0 within the stanzas of other interfaces and families
+	for i, line := range strings.Split(text, "\n") {
+		switch words := strings.Fields(line); {
+		case len(words) < 2:
+		case words[0] == "iface" && resets:
+			return stanza
+		case words[0] == "iface" && len(words) >= 4 && words[1] == link && words[2] == "inet6":
+			stanza, resets = i+1, words[3] == "dhcp"
+		case words[0] == "iface":
+			stanza = 0
+		case stanza > 0 && (words[0] == "accept_ra" || words[0] == "accept-ra"):
+			resets = words[1] == "1"
+		}
+	}
+	if !resets {
+		return 0
+	}
+	return stanza
+}
+
+// ipv6Sources returns the IPv6 addresses of an interface among which the kernel chooses the source of a connection
+// (RFC 6724). It avoids deprecated addresses, and uses temporary ones only if use_tempaddr is at least 2.
+func (g *gatherer) ipv6Sources(link netlink.Link, addresses []netlink.Addr) (sources facts.IPv6Sources) {
+	for _, a := range addresses {
+		ip := prefixOf(a.IPNet).Addr()
+		switch {
+		case a.LinkIndex != link.Attrs().Index, !ip.Is6(), !ip.IsGlobalUnicast():
+		case a.Flags&(unix.IFA_F_DEPRECATED|unix.IFA_F_DADFAILED) != 0:
+		case a.Flags&unix.IFA_F_TEMPORARY == 0:
+			sources.Stable = append(sources.Stable, ip)
+		case g.prefersTemporary(link.Attrs().Name):
+			sources.Temporary = append(sources.Temporary, ip)
+		}
+	}
+	return sources
+}
+
+func (g *gatherer) prefersTemporary(link string) bool {
+	value, _ := g.env.Kernel.Sysctl(facts.DottedSysctl("net/ipv6/conf/" + link + "/use_tempaddr"))
+	level, _ := strconv.Atoi(value) // 0 if the link is gone
+	return level >= 2
+}
+
+// ipv6 fills in how the kernel configures and uses the IPv6 addresses of the host's interfaces.
+func (g *gatherer) ipv6(f *facts.Host, links []netlink.Link, addresses []netlink.Addr, routes []netlink.Route) {
+	f.Autoconfigured = g.autoconfiguredLinks(links, addresses, routes)
+	for _, l := range links {
+		named := func(i facts.Interface) bool { return i.Name == l.Attrs().Name }
+		if i := slices.IndexFunc(f.Interfaces, named); i >= 0 {
+			f.Interfaces[i].IPv6Sources = g.ipv6Sources(l, addresses)
+		}
+	}
+}
