@@ -43,8 +43,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster, h, f), // before the sysctls that they provide
-			sysctls(in.Cluster, h),
-			sysctlConf(in.Cluster, h, f.KernelConfig.SysctlConf),
+			sysctls(in.Cluster, h, f),
+			sysctlConf(in.Cluster, h, f),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
 			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),

@@ -23,7 +23,7 @@ const (
 // cluster needs, now or later.
 func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
-	for _, q := range wanted(c, h) {
+	for _, q := range wanted(c, h, f) {
 		list = append(list, q.overrides(c, f)...)
 	}
 	list = append(list, disabledModules(c, h, f)...)
@@ -33,19 +33,22 @@ func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding
 	return list
 }
 
-// ForwardingOff returns an error finding if a node does not forward IPv4 packets although its Pods need that.
+// ForwardingOff returns an error finding if a node does not forward packets of an IP family that its Pods use.
 func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding plan.Finding, off bool) {
-	ipv4 := slices.ContainsFunc(c.Network.PodRanges, func(r string) bool { return !strings.Contains(r, ":") })
-	if !f.KernelConfig.NoForwarding || f.Identity.Cluster == "" || !ipv4 || !c.IsNode(h) {
+	disabled := map[string]bool{
+		ipForward:      c.PodsUseIPv4() && f.KernelConfig.NoForwarding,
+		ipv6Forwarding: c.PodsUseIPv6() && f.KernelConfig.NoIPv6Forwarding,
+	}
+	if !disabled[ipForward] && !disabled[ipv6Forwarding] || f.Identity.Cluster == "" || !c.IsNode(h) {
 		return finding, false
 	}
-	all := wanted(c, h)
-	i := slices.IndexFunc(all, func(q parameter) bool { return q.name == ipForward && q.value == "1" })
+	all := wanted(c, h, f)
+	i := slices.IndexFunc(all, func(q parameter) bool { return disabled[q.name] && q.value == "1" })
 	if i < 0 {
 		return finding, false
 	}
 	finding = plan.Finding{Severity: plan.SeverityError, Kind: plan.KindForwarding, Host: h.Name,
-		Message: "IP forwarding is off (" + ipForward + " = 0), so Pods on this node are cut off from other nodes",
+		Message: "IP forwarding is off (" + all[i].name + " = 0), so Pods on this node are cut off from other nodes",
 		Remedy:  "Run \"kubewright apply\" to turn it on"}
 	if lines := all[i].overrides(c, f); len(lines) > 0 {
 		finding.Message += "; " + lines[0].Message
@@ -106,7 +109,7 @@ func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line f
 		}
 	}
 	for _, f := range all {
-		if path.Base(f.Path) < path.Base(sysctlPath) {
+		if path.Base(f.Path) < path.Base(facts.SysctlFilePath) {
 			continue
 		}
 		for _, s := range f.Settings {

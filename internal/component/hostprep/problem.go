@@ -49,6 +49,7 @@ func problems(in component.Context) []plan.Finding {
 			checkSize(h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
 			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
+			checkFamilies(in.Cluster, h, f), checkAcceptRA(in.Cluster, h, f), checkPrivacyAddresses(in.Cluster, h, f),
 			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)

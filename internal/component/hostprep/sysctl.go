@@ -137,7 +137,7 @@ var vipParameters = map[bool]parameter{
 }
 
 // wanted returns the kernel parameters for a host, including those from the cluster file.
-func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
+func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 	p := c.HostPreparation
 	own := map[string]string{}
 	for name, value := range p.Sysctls {
@@ -149,6 +149,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	}
 	list = append(list, parameter{"fs.nr_open", strconv.Itoa(p.OpenFiles),
 		"No limit of open files may be above it, and openFiles sets such limits.", "C: 52706963", "", "", true})
+	list = append(list, ipv6Parameters(c, h, f)...)
 	list = slices.DeleteFunc(list, func(q parameter) bool { _, ok := own[q.name]; return ok })
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		if own[name] == "" {
@@ -163,19 +164,20 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 		}
 		list = append(list, q)
 	}
+	if forwardsIPv6(c, h) {
+		return forwardingLast(list)
+	}
 	return list
 }
-
-const sysctlPath = "/etc/sysctl.d/zz-kubewright.conf"
 
 // sysctls returns the resources that set kernel parameters now and at boot. The file name sorts after common ones, such
 // as 99-sysctl.conf (/etc/sysctl.conf) and the k8s.conf of many guides, because the last file that sets a parameter
 // wins at boot. Limits that are already higher on the host are kept, now and at boot. Values from the cluster file are
 // set exactly.
-func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
-	boot := kernel.SysctlFile{Path: sysctlPath, Header: header("hostPreparation.sysctls")}
+func sysctls(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	boot := kernel.SysctlFile{Path: facts.SysctlFilePath, Header: header("hostPreparation.sysctls")}
 	var now []resource.Resource
-	for _, q := range wanted(c, h) {
+	for _, q := range wanted(c, h, f) {
 		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmless,
 			Module: q.module})
 		boot.Parameters = append(boot.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value, AtLeast: q.limit,
@@ -187,13 +189,14 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 
 // sysctlConf returns a block for the end of /etc/sysctl.conf that overrides conflicting values in that file. "sysctl
 // --system" reads the file last, "sysctl -p" reads only that file, and hardening guides often disable forwarding in it.
-func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, file facts.ConfigFile) []resource.Resource {
-	theirs := slices.DeleteFunc(slices.Clone(file.Settings), func(s facts.Setting) bool { return s.Managed })
+func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	theirs := slices.DeleteFunc(slices.Clone(f.KernelConfig.SysctlConf.Settings),
+		func(s facts.Setting) bool { return s.Managed })
 	if len(theirs) == 0 || copiesSysctlConf(c) {
 		return nil
 	}
 	block := files.Block{Path: facts.SysctlConfPath, Name: "parameters", Last: true}
-	for _, q := range wanted(c, h) {
+	for _, q := range wanted(c, h, f) {
 		if s, set := q.lastIn(theirs); set && !q.accepts(s.Value) {
 			block.Text += q.name + " = " + q.value + "\n"
 		}

@@ -13,14 +13,18 @@ func (v *statusData) addForwardingFindings(f *findingList) {
 	}
 }
 
-// withoutForwarding returns the node at either end of a failed probe that has IP forwarding turned off, or "".
+// withoutForwarding returns the node at either end of a failed probe that does not forward the probe's IP family,
+// followed by the kernel parameter in parentheses. It returns "" if both nodes forward.
 func (v *statusData) withoutForwarding(node string, m MissedTarget) string {
-	if !m.Address.Addr().Is4() || m.Kind == DNSCacheTarget {
+	if m.Kind == DNSCacheTarget {
 		return ""
 	}
 	for _, name := range []string{node, m.Node} {
-		if v.hosts[name].KernelConfig.NoForwarding {
-			return name
+		switch k, to := v.hosts[name].KernelConfig, m.Address.Addr(); {
+		case to.Is4() && k.NoForwarding:
+			return name + " (net.ipv4.ip_forward)"
+		case to.Is6() && k.NoIPv6Forwarding:
+			return name + " (net.ipv6.conf.all.forwarding)"
 		}
 	}
 	return ""

@@ -258,7 +258,7 @@ func (m MissedTarget) text() string {
 // other targets are unreachable.
 func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	if off := v.withoutForwarding(node, m); off != "" {
-		return "", "IP forwarding is off on " + off + " (net.ipv4.ip_forward); \"kubewright apply\" turns it on"
+		return "", "IP forwarding is off on " + off + "; \"kubewright apply\" turns it on"
 	}
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
