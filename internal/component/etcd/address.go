@@ -37,3 +37,26 @@ func sourceAddress(h v1alpha1.Host, f facts.Host) []netip.Addr {
 	}
 	return nil
 }
+
+// maxSourceAddresses limits how many IPv6 addresses a host can add to its own peer certificate.
+const maxSourceAddresses = 16
+
+// ipv6SourceAddresses is like sourceAddress for an IPv6 node address. The kernel's choice depends on the peer and on
+// the order in which the addresses appeared (RFC 6724), so the result has all stable addresses of the interface, such
+// as one from SLAAC beside a static one. It omits the addresses that the cluster file gives to a host or the endpoint.
+func ipv6SourceAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []netip.Addr {
+	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
+	if !own.Is6() {
+		return nil
+	}
+	endpoint, _ := netip.ParseAddr(c.Endpoint.Address) // the zero value for a DNS name
+	taken := map[netip.Addr]bool{endpoint: true}
+	for _, other := range c.Hosts {
+		for _, a := range addresses(other) {
+			taken[a] = true
+		}
+	}
+	list := slices.SortedFunc(slices.Values(f.InterfaceWith(own).IPv6Sources.Stable), netip.Addr.Compare)
+	list = slices.DeleteFunc(list, func(a netip.Addr) bool { return taken[a] || !a.Is6() || a.Is4In6() })
+	return list[:min(len(list), maxSourceAddresses)]
+}

@@ -32,3 +32,26 @@ func TestPeerCertificateHasTheSourceAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerCertificateHasTheIPv6SourceAddresses(t *testing.T) {
+	card := facts.Interface{Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24"),
+		netip.MustParsePrefix("fd00::11/64")}}
+	for _, a := range []string{"fd00::bb", "fd00::11", "fd00::12", "fd00::10", "fd00::aa"} {
+		card.IPv6Sources.Stable = append(card.IPv6Sources.Stable, netip.MustParseAddr(a))
+	}
+	for hosts, want := range map[string]string{
+		three: "[10.0.0.11 127.0.0.1 ::1]",
+		`
+- {name: "cp[1-3]", address: "fd00::[11-13]", roles: [control-plane, worker]}
+endpoint: {kind: keepalived, address: "fd00::10"}
+network: {podRanges: ["fd01::/56"], serviceRanges: ["fd02::/112"]}
+`: "[fd00::11 127.0.0.1 ::1 fd00::aa fd00::bb]",
+	} {
+		c := load(t, hosts, "")
+		in := component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": {Interfaces: []facts.Interface{card}}}}
+		peer := certificates(in, c.MainEtcd(), c.Hosts[0])[1].(credential.Certificate)
+		if got := fmt.Sprint(peer.Request.Addresses); got != want {
+			t.Errorf("the peer certificate covers %s, want %s", got, want)
+		}
+	}
+}

@@ -233,7 +233,8 @@ func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) 
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),
 		Server: true})
 	peer := member
-	peer.Addresses = slices.Concat(member.Addresses, sourceAddress(h, in.Hosts[h.Name]))
+	peer.Addresses = slices.Concat(member.Addresses, sourceAddress(h, in.Hosts[h.Name]),
+		ipv6SourceAddresses(in.Cluster, h, in.Hosts[h.Name]))
 	return []resource.Resource{
 		credential.Certificate{Path: file(e, "server"), Request: member},
 		credential.Certificate{Path: file(e, "peer"), Request: peer},
