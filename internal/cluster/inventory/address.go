@@ -81,6 +81,10 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 				candidates = append(candidates, a)
 			}
 		}
+		if c.PodsUseIPv6() { // the first address is the node address, which must be in the primary family
+			secondary := func(a netip.Addr) bool { return a.Is6() != c.IPv6First() }
+			candidates = append(slices.DeleteFunc(slices.Clone(candidates), secondary), candidates...)
+		}
 		var list []string
 		families := map[bool]bool{}
 		for _, a := range candidates {

@@ -126,3 +126,23 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 		t.Errorf("c3 has moved, but still has the address %s", got)
 	}
 }
+
+func TestNodeAddressIsInThePrimaryFamily(t *testing.T) {
+	for _, c := range []struct{ pods, has, want string }{
+		{"10.244.0.0/16", "10.0.0.11 fd00::11", "10.0.0.11 fd00::11"},
+		{"fd01::/56", "10.0.0.11 fd00::11 fd00::12", "fd00::11 10.0.0.11"},
+		{"fd01::/56 10.244.0.0/16", "10.0.0.11 fd00::11", "fd00::11 10.0.0.11"},
+		{"10.244.0.0/16 fd01::/56", "fd00::11 10.0.0.11", "10.0.0.11 fd00::11"},
+	} {
+		spec := &v1alpha1.Cluster{Hosts: []v1alpha1.Host{{Name: "a"}},
+			Network: v1alpha1.Network{PodRanges: strings.Fields(c.pods)}}
+		var f facts.Host
+		for a := range strings.FieldsSeq(c.has) {
+			f.Addresses = append(f.Addresses, netip.MustParseAddr(a))
+		}
+		whole := WithInternalAddresses(&cluster.Cluster{Cluster: spec}, map[string]facts.Host{"a": f})
+		if got := strings.Join(whole.Hosts[0].InternalAddresses, " "); got != c.want {
+			t.Errorf("Pod CIDRs %s and addresses %s: got %s, want %s", c.pods, c.has, got, c.want)
+		}
+	}
+}

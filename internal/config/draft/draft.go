@@ -188,7 +188,7 @@ func File(in Input) (string, error) {
 	return b.String(), nil
 }
 
-// usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host that has an IP address.
+// usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host with a known IP address.
 func usesIPv6(hosts []Host, inside []string) bool {
 	for i, h := range hosts {
 		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // Parse reports invalid addresses
@@ -196,6 +196,9 @@ func usesIPv6(hosts []Host, inside []string) bool {
 			if a, err := netip.ParseAddr(address); err == nil {
 				return a.Unmap().Is6()
 			}
+		}
+		if h.Found != nil && len(h.Found.Addresses) > 0 {
+			return !slices.ContainsFunc(h.Found.Addresses, netip.Addr.Is4)
 		}
 	}
 	return false

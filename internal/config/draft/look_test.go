@@ -133,3 +133,12 @@ func TestLookingChangesNothingElse(t *testing.T) {
 		t.Errorf("with inspection, hosts are\n%+v\nwithout it\n%+v", b.Hosts, a.Hosts)
 	}
 }
+
+func TestNamedHostsWithoutIPv4GetIPv6Ranges(t *testing.T) {
+	for has, want := range map[string]bool{"fd00::11": true, "fd00::11 10.0.0.11": false} {
+		h := inspectedHost("a.example.com", "a", addressed(strings.Fields(has)...))
+		if got := usesIPv6([]Host{h}, []string{""}); got != want {
+			t.Errorf("a host with %s uses IPv6: %t, want %t", has, got, want)
+		}
+	}
+}
