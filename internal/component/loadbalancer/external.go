@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -27,6 +28,28 @@ func upstreams(c *cluster.Cluster) []upstream {
 
 // publicPort returns the port on which clients reach the endpoint.
 func publicPort(c *cluster.Cluster) int { return cmp.Or(c.Endpoint.Port, c.Cluster.APIServer.Port) }
+
+// listensOnIPv6 reports whether clients may reach an external load balancer over IPv6.
+func listensOnIPv6(c *cluster.Cluster) bool {
+	a, _ := netip.ParseAddr(c.Endpoint.Address) // the zero value for a DNS name
+	return c.PodsUseIPv6() || a.Unmap().Is6()
+}
+
+// anyAddress returns the arguments of HAProxy's "bind" for a port on all addresses of an external load balancer.
+func anyAddress(c *cluster.Cluster, port int) string {
+	if listensOnIPv6(c) {
+		return fmt.Sprintf("[::]:%d v4v6", port)
+	}
+	return fmt.Sprintf(":%d", port)
+}
+
+// nginxListen is like anyAddress, and returns complete nginx directives.
+func nginxListen(c *cluster.Cluster, port int) string {
+	if listensOnIPv6(c) {
+		return fmt.Sprintf("listen %d; listen [::]:%[1]d;", port)
+	}
+	return fmt.Sprintf("listen %d;", port)
+}
 
 // externalHeader returns the comment at the top of a configuration for an external load balancer.
 func externalHeader(c *cluster.Cluster) string {
@@ -66,7 +89,11 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("    timeout client 4h")
 	line("    timeout server 4h")
 	line("\nfrontend %s", c.Name)
-	line("    bind :%d # with IPv6: bind [::]:%[1]d v4v6", publicPort(c))
+	if listensOnIPv6(c) {
+		line("    bind %s", anyAddress(c, publicPort(c)))
+	} else {
+		line("    bind :%d # with IPv6: bind [::]:%[1]d v4v6", publicPort(c))
+	}
 	line("    default_backend %s-apiservers", c.Name)
 	line("\nbackend %s-apiservers", c.Name)
 	line("    balance leastconn")
@@ -83,7 +110,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	for _, u := range upstreams(c) {
 		line("    server %s %s", u.name, u.address)
 	}
-	return b.String() + haproxyRegistry(c, "", "none")
+	return b.String() + haproxyRegistry(c, anyAddress(c, c.Registry.Port), "none")
 }
 
 // ExternalNginx returns the configuration for the main context of a user-managed nginx with the stream module. It has
@@ -104,7 +131,11 @@ func ExternalNginx(c *cluster.Cluster) string {
 	}
 	line("    }")
 	line("    server {")
-	line("        listen %d; # with IPv6 also: listen [::]:%[1]d;", publicPort(c))
+	if listensOnIPv6(c) {
+		line("        %s", nginxListen(c, publicPort(c)))
+	} else {
+		line("        listen %d; # with IPv6 also: listen [::]:%[1]d;", publicPort(c))
+	}
 	line("        proxy_pass %s-apiservers;", c.Name)
 	line("        proxy_connect_timeout 2s;")
 	line("        proxy_timeout 4h; # exec and port-forward may be idle")

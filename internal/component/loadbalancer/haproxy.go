@@ -103,7 +103,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	}
 	if c.HoldsVIP(h) {
 		verify := "required verifyhost " + registry.PeerName + " ca-file " + caPath
-		b.WriteString(haproxyRegistry(c, c.Endpoint.Address, verify))
+		b.WriteString(haproxyRegistry(c, net.JoinHostPort(c.Endpoint.Address, strconv.Itoa(c.Registry.Port)), verify))
 		b.WriteString(health(c))
 		b.WriteString(statistics(c, h))
 	}

@@ -156,7 +156,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 }
 
 // address returns the virtual IP as a /32 or /128 prefix, followed by the device if it is known. The host already has
-// its own address in the subnet.
+// its own address in the subnet. keepalived adds a /128 as deprecated, so the kernel does not choose it as a source.
 func address(c *cluster.Cluster, device string, known bool) string {
 	a := virtualIP(c)
 	text := netip.PrefixFrom(a, a.BitLen()).String()
@@ -273,6 +273,9 @@ func problems(in component.Context) []plan.Finding {
 		}
 		own := addressOf(in.Cluster, h)
 		device, network, known := f.InterfaceOf(own)
+		if network.Bits() == 128 { // DHCPv6 assigns addresses without the prefix length of their link
+			network = netip.PrefixFrom(own, 64)
+		}
 		switch {
 		case found && has.Bits() < a.BitLen():
 			blocks(h.Name, another,

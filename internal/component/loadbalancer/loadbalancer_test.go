@@ -234,6 +234,7 @@ func TestProblems(t *testing.T) {
 		{"host without a subnet", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/32")},
 			[]string{"cp1: the host cannot hold the virtual IP 10.0.0.10: the address is outside its subnet " +
 				"10.0.0.11/32 on eth0"}},
+		{"address from DHCPv6", ofIPv6, map[string]facts.Host{"cp1": withAddresses("fd00::11/128")}, nil},
 		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": withAddresses("10.0.0.11/24",
 			"10.0.0.10/24")},
 			[]string{"cp1: endpoint.address must be an unused virtual IP, but 10.0.0.10 is one of the host's own " +

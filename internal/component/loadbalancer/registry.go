@@ -2,8 +2,6 @@ package loadbalancer
 
 import (
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -15,7 +13,7 @@ import (
 // serve any request, and source affinity only avoids forwarding between hosts. Connections to a host that is marked
 // down stay open, because it may be draining them. Connections to a dead host are ended by tcp-ut or keepalives.
 // maxconn reserves most connections for the API.
-func haproxyRegistry(c *cluster.Cluster, address, verify string) string {
+func haproxyRegistry(c *cluster.Cluster, bind, verify string) string {
 	if !c.HasRegistry() {
 		return ""
 	}
@@ -28,7 +26,7 @@ listen %s-registry
     hash-type consistent
     option httpchk GET %s
     default-server check check-ssl verify %s inter 1s fastinter 250ms fall 2 rise 2 tcp-ut 20s init-addr libc,none
-`, c.Name, net.JoinHostPort(address, strconv.Itoa(c.Registry.Port)), registry.ReadyPath, verify)
+`, c.Name, bind, registry.ReadyPath, verify)
 	for _, h := range c.With(v1alpha1.RegistryRole) {
 		fmt.Fprintf(&b, "    server %s %s\n", h.Name, c.RegistryAt(h))
 	}
@@ -48,9 +46,9 @@ func nginxRegistry(c *cluster.Cluster) string {
         hash $remote_addr consistent;
 %[2]s    }
     server {
-        listen %[3]d;
+        %[3]s
         proxy_pass %[1]s-registry;
         proxy_connect_timeout 2s;
     }
-`, c.Name, &servers, c.Registry.Port)
+`, c.Name, &servers, nginxListen(c, c.Registry.Port))
 }
