@@ -18,9 +18,12 @@ network:
   podRanges: [172.18.0.0/16]
   serviceRanges: [192.168.0.0/16]
   plugin: calico
-  calico: {encapsulation: ipip-cross-subnet}
+  calico: {encapsulation: ipip}
 kubeProxy: {mode: ipvs}
 kubelet:
+  kubeReserved: {cpu: 500m, memory: 512Mi}
+  systemReserved: {cpu: 500m, memory: 512Mi}
+  evictionHard: {memory.available: 300Mi}
   config: {serializeImagePulls: false, imageGCHighThresholdPercent: 80, imageGCLowThresholdPercent: 70}
 addons:
   nodeLocalDNS: {enabled: true}

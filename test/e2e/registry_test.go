@@ -189,15 +189,19 @@ func (o operator) dockerPushes(t *testing.T, registry string) {
 		"Downloaded newer image")
 }
 
-// TestThirdReference builds the cluster in docs/examples/docker.yaml. The registry that holds the virtual IP loses
-// power while images are pushed and pulled. Later, each registry receives a push of the same tag while the other is
-// off.
+// TestThirdReference builds the cluster in docs/examples/docker.yaml on three machines: m1 is the only node, and m2 and
+// m3 run both a load balancer and a registry. The registry that holds the virtual IP loses power while images are
+// pushed and pulled. Later, each registry receives a push of the same tag while the other is off.
 func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
 	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml", "cp1", "m1", "lb1", "m2", "lb2", "m3",
-		"192.0.2.11", o.address(t, "m1"), "192.0.2.21", o.address(t, "m2"), "192.0.2.22", o.address(t, "m3"),
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml",
+		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"), "[control-plane]", "[control-plane, worker]",
+		"lb[1-2]", "m[2-3]", "192.0.2.[21-22]", o.addresses(t, "m2", "m3"),
+		"[loadbalancer]", "[loadbalancer, registry]",
+		`- {name: "registry[1-2]", address: "192.0.2.[31-32]", roles: [registry]}`+"\n", "",
+		`- {name: "worker[1-3]", address: "192.0.2.[41-43]", roles: [worker]}`+"\n", "",
 		"192.0.2.100", vip))
 	if plan := o.must(t, "plan"); strings.Contains(plan, registryPassword) || strings.Contains(plan, `"hash"`) {
 		t.Errorf("the plan shows a secret:\n%s", plan)

@@ -8,7 +8,8 @@ import (
 )
 
 // TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane node and one worker. It
-// then enforces the reservations and lifts them again, without restarting any container.
+// uses containerd and no external load balancer. It starts with only Pods limited, then enforces the reservations and
+// lifts them again, without restarting any container.
 func TestFifthReference(t *testing.T) {
 	f := newFixture(t, "reserved")
 	f.machines(t, "up", "--count", "2")
@@ -16,8 +17,10 @@ func TestFifthReference(t *testing.T) {
 	apply := func(enforced string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "reserved.yaml",
 			"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
-			"worker[1-5]", "m2", "192.0.2.[21-25]", o.address(t, "m2"),
-			`cpu: "1"`, "cpu: 250m", "[pods]", "["+enforced+"]"))
+			"worker[1-4]", "m2", "192.0.2.[21-24]", o.address(t, "m2"),
+			"{name: docker}", "{name: containerd}",
+			"{kind: external, address: 192.0.2.10, local: true}", "{kind: local}",
+			"cpu: 1,", "cpu: 250m,", "[pods, kube-reserved, system-reserved]", "["+enforced+"]"))
 		o.must(t, "apply", "--yes")
 	}
 	// This script prints the slices of the kubelet and the runtime, and the memory limits of slices in GiB. It works

@@ -29,7 +29,8 @@ func TestSecondReference(t *testing.T) {
 	file := o.example(t, "standalone.yaml",
 		"cp[1-3]", "m[1-3]", "192.0.2.[11-13]", o.addresses(t, "m1", "m3"),
 		"worker[1-2]", "m[4-5]", "192.0.2.[21-22]", o.addresses(t, "m4", "m5"), "192.0.2.100", o.virtualIP(t),
-		"ipip-cross-subnet", "vxlan-cross-subnet", "mode: ipvs", "mode: nftables")
+		"encapsulation: ipip", "encapsulation: vxlan-cross-subnet", "mode: ipvs", "mode: nftables",
+		"cpu: 500m", "cpu: 50m")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.staged(t)
 	o.planEmpty(t)
@@ -49,6 +50,7 @@ func TestSecondReference(t *testing.T) {
 	mentions(t, o.on(t, "m1", "grep etcd-servers /etc/kubernetes/manifests/kube-apiserver.yaml"), ":4001")
 	mentions(t, o.on(t, "m4", "cat /var/lib/kubelet/config.yaml"), "pki/kubelet-ca.crt", "serializeImagePulls: false")
 	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
+	o.checkAllocatable(t, "m4", 2*50, 2*512+300)
 	o.checkWebhook(t, "m4")
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
 		t.Error("no logs for the API server on m1")
