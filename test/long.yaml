@@ -379,7 +379,8 @@ tests:
   # Settings
   - name: TestSettings
     needs: [bundles]
-    covers: [internal/component/controlplane, internal/resource/staticpod, nodes, test/e2e/settings_test.go]
+    covers: [internal/component/controlplane, internal/resource/staticpod, nodes, test/e2e/settings_test.go,
+      internal/component/hostprep/limits.go, internal/cluster/ulimits.go, internal/component/addon/dns/replicas.go]
   - name: TestSingleSignOn
     needs: [bundles]
     covers: [internal/component/controlplane, internal/resource/staticpod, nodes, test/e2e/sso_test.go]

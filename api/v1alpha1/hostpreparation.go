@@ -48,8 +48,13 @@ type HostPreparation struct {
 	// value leaves a parameter unmanaged. fs.nr_open must be at least openFiles.
 	Sysctls map[string]string `json:"sysctls,omitempty"`
 	// OpenFiles is the hard limit on open files for services, sessions and containers, 1024 to 1073741824; 1048576 by
-	// default. The soft limit is 1024.
+	// default. For the soft limit, see ulimits.softOpenFiles.
 	OpenFiles int `json:"openFiles,omitempty"`
+	// Ulimits sets other resource limits, such as memlock: unlimited. They apply to new sessions and new Pods.
+	Ulimits Ulimits `json:"ulimits,omitempty"`
+	// HostAliases are added to /etc/hosts on every host, such as {ip: 192.0.2.50, hostnames: [registry.example.com]},
+	// with at most 1000 names in all. Pods see them only if they use the host network.
+	HostAliases []HostAlias `json:"hostAliases,omitempty"`
 	// TimeZone of hosts, such as Europe/Berlin; unchanged by default.
 	TimeZone string `json:"timeZone,omitempty"`
 	// JournalSize is the maximum disk space for the systemd journal, such as 1G (default).
@@ -86,6 +91,7 @@ func (v *validation) checkPreparation(p HostPreparation) {
 		}
 	}
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
+	v.checkUlimits(p)
 	if p.TimeZone != "" {
 		if _, err := time.LoadLocation(p.TimeZone); err != nil || p.TimeZone == "Local" {
 			v.reject(field+".timeZone", "an IANA time zone name, such as Europe/Berlin", "%q is not a known time zone",

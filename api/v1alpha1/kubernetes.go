@@ -375,8 +375,12 @@ type Addons struct {
 type CoreDNS struct {
 	// Disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. Raise it for large clusters.
+	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. With nodesPerReplica, it is the
+	// minimum.
 	Replicas int `json:"replicas,omitempty"`
+	// NodesPerReplica scales CoreDNS with the cluster: one replica for this many nodes in the cluster file, 1 to 5000,
+	// up to 100 replicas. 16 is a common value. If it is unset, the number of replicas is fixed.
+	NodesPerReplica int `json:"nodesPerReplica,omitempty"`
 	// Corefile is a file that replaces the default Corefile, relative to the cluster file.
 	Corefile string `json:"corefile,omitempty"`
 	// Upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's

@@ -312,7 +312,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
 	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
 		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go", "ownregistry.go",
-		"admission.go", "mount.go", "addons.go", "applications.go"} {
+		"admission.go", "mount.go", "addons.go", "applications.go", "hostaliases.go", "ulimits.go"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

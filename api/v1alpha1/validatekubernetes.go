@@ -40,6 +40,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkNumbers(stated)
 	c.removeRedundantSettings()
 	v.checkEndpoint(c)
+	v.checkHostAliases(c)
 	v.checkNetwork(c)
 	v.checkEtcd(c)
 	v.checkAPIServer(c)
@@ -90,6 +91,7 @@ func (v *validation) checkNumbers(c *Cluster) {
 	v.between("audit.maxBackup", c.Audit.MaxBackup, 1, 1000)
 	v.between("audit.maxSize", c.Audit.MaxSize, 1, 10000)
 	v.between("addons.coreDNS.replicas", c.Addons.CoreDNS.Replicas, 1, 100)
+	v.between("addons.coreDNS.nodesPerReplica", c.Addons.CoreDNS.NodesPerReplica, 1, 5000)
 	v.between("addons.metricsServer.replicas", c.Addons.MetricsServer.Replicas, 1, 100)
 }
 

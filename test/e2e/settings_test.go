@@ -47,8 +47,14 @@ enableProfiling: false
 profiles: [{schedulerName: default-scheduler}, {schedulerName: mine}]
 `
 
+// hostSettings only lowers hard limits, because local machines may be unable to raise them.
+const hostSettings = `hostPreparation:
+  hostAliases: [{ip: 192.0.2.50, hostnames: [nfs.example.com, nfs]}]
+  ulimits: {softOpenFiles: 2048, memlock: 1Mi, core: 0}
+`
+
 // TestSettings runs kube-bench on a default and a hardened cluster, and checks that settings take effect: admission,
-// the audit log, and adding, changing and removing files that flags refer to.
+// the audit log, host aliases, ulimits, CoreDNS replicas, and adding, changing and removing files that flags refer to.
 func TestSettings(t *testing.T) {
 	bench, page := buildKubeBench(t), readCISPage(t)
 	f := newFixture(t, "settings")
@@ -83,8 +89,11 @@ func TestSettings(t *testing.T) {
 	write("webhook.conf", webhookConfig)
 	write("webhook-ca.pem", o.on(t, "m1", "cat /etc/kubernetes/pki/ca.crt"))
 	write("profiles.yaml", schedulerProfiles)
-	write("cluster.yaml", base+
-		strings.Replace(page.hardened, "controllerManager:", flagsWithFiles+"controllerManager:", 1))
+	const runtimeLimits = "cat /proc/$(pgrep -xo containerd)/limits"
+	hostsBefore, limitsBefore := o.on(t, "m2", "cat /etc/hosts"), o.on(t, "m2", runtimeLimits)
+	hardened := base + hostSettings +
+		strings.Replace(page.hardened, "controllerManager:", flagsWithFiles+"controllerManager:", 1)
+	write("cluster.yaml", hardened+"addons: {coreDNS: {replicas: 1, nodesPerReplica: 1}}\n")
 	said := o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	o.checkBenchmark(t, page, true)
@@ -97,6 +106,8 @@ func TestSettings(t *testing.T) {
 	o.kube(t, `run placed --image=none --image-pull-policy=Never --overrides='{"spec":{"schedulerName":"mine"}}'`)
 	o.eventually(t, "the custom scheduler profile to place the Pod",
 		kubectl+"get pod placed -o jsonpath={.spec.nodeName}", "m2")
+	o.checkHostSettings(t)
+	o.checkDNSReplicas(t, "2")
 
 	// API servers ignore basic authentication, so this request is anonymous. Without it, kubectl would prompt.
 	anonymous := o.kubectlWith(t, "--username=a --password=b") + "get --raw /version"
@@ -104,7 +115,9 @@ func TestSettings(t *testing.T) {
 		t.Errorf("an anonymous request is not refused: %+v", r)
 	}
 	write("authentication.yaml", anonymousPaths+"  - path: /version # s3cret\n")
+	write("cluster.yaml", hardened+"addons: {coreDNS: {replicas: 1}}\n")
 	said += o.must(t, "apply", "--yes")
+	o.checkDNSReplicas(t, "1")
 	o.on(t, "m1", anonymous)
 	if strings.Contains(said, "s3cret") {
 		t.Errorf("the content of a file that only root can read was shown:\n%s", said)
@@ -114,6 +127,31 @@ func TestSettings(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	o.on(t, "m1", "! ls /etc/mine/*")
+	if got := o.on(t, "m2", "cat /etc/hosts"); got != hostsBefore {
+		t.Errorf("without hostAliases, /etc/hosts is\n%s\nwant\n%s", got, hostsBefore)
+	}
+	if got := o.on(t, "m2", runtimeLimits); got != limitsBefore {
+		t.Errorf("without ulimits, containerd has\n%s\nwant\n%s", got, limitsBefore)
+	}
+}
+
+// checkHostSettings checks that hostSettings apply to m2, to a new service there, and to its newest Pod, which must
+// have been scheduled after the settings were applied.
+func (o operator) checkHostSettings(t *testing.T) {
+	t.Helper()
+	mentions(t, o.on(t, "m2", "getent -s files hosts nfs"), "192.0.2.50 nfs.example.com nfs")
+	limits := []string{"Max open files 2048 ", "Max locked memory 1048576 1048576 ", "Max core file size 0 0 "}
+	mentions(t, o.on(t, "m2", "systemd-run --quiet --pipe --wait cat /proc/self/limits"), limits...)
+	const podLimits = "cat /proc/$(pgrep -xn pause)/limits"
+	o.succeedsSoon(t, "m2", podLimits+" | grep 'locked memory *1048576 ' || { "+podLimits+"; false; }")
+	mentions(t, o.on(t, "m2", podLimits), limits...)
+}
+
+func (o operator) checkDNSReplicas(t *testing.T, want string) {
+	t.Helper()
+	if got := o.kube(t, "-n kube-system get deployment coredns -o jsonpath={.spec.replicas}"); got != want {
+		t.Errorf("CoreDNS has %s replicas, want %s", got, want)
+	}
 }
 
 // kubectlWith returns a kubectl command line for m1's API server that has only the credentials in flags.

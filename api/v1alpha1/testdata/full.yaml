@@ -39,6 +39,8 @@ hostPreparation:
     vm.swappiness: ""
     net/ipv4/conf/eth0.100/rp_filter: "2"
   openFiles: 65536
+  ulimits: {softOpenFiles: 4096, nproc: 65535, memlock: unlimited, core: 0}
+  hostAliases: [{ip: 10.0.0.50, hostnames: [registry.example.com, registry]}]
   timeZone: Europe/Berlin
   journalSize: 500M
 timeSync:
@@ -140,6 +142,7 @@ addons:
   coreDNS:
     disabled: false
     replicas: 3
+    nodesPerReplica: 16
     upstream: [10.0.0.1, "2001:db8::53"]
   metricsServer:
     disabled: false

@@ -25,13 +25,14 @@ var directives = map[int]string{
 		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
 		"OOMScoreAdjust PrivateTmp=yes RemainAfterExit Restart=always RestartSec RootDirectory SystemMaxUse " +
 		"Type=notify Type=oneshot User Accept BindIPv6Only ListenStream MaxConnections OnActiveSec " +
-		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier InhibitDelayMaxSec",
+		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier InhibitDelayMaxSec " +
+		"LimitMEMLOCK",
 	186: "Storage",
 	187: "KillMode=process NoNewPrivileges",
 	188: "TimeoutStartSec TimeoutStopSec",
 	189: "SuccessExitStatus",
 	197: "OnCalendar",
-	198: "DefaultLimitNOFILE",
+	198: "DefaultLimitNOFILE DefaultLimitMEMLOCK DefaultLimitCORE",
 	201: "After Before Conflicts DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom " +
 		"BindsTo RequiresMountsFor WantedBy Wants",
 	208: "CPUAccounting MemoryAccounting Slice",
@@ -90,6 +91,7 @@ func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 	clusters = append(clusters,
 		alltest.Recorded{File: clustertest.PlanesFile + clustertest.WorkerFile + "timeSync: {mode: chrony}\n" +
 			`network: {plugin: routed}
+hostPreparation: {ulimits: {memlock: unlimited, core: 0}}
 runtime: {proxy: {url: "http://10.0.0.1:3128"}}
 kubelet:
   kubeReserved: {memory: 500Mi}

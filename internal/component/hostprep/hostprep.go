@@ -67,8 +67,18 @@ func hostNames(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alph
 	if *c.HostPreparation.Hostname {
 		list = append(list, kernel.Hostname{Name: h.Name})
 	}
-	return append(list, files.HostsBlocks(files.Block{Name: "cluster", Text: etcHosts(c, h, known)},
-		f.HostsTemplate)...)
+	// The aliases come last, so that a reverse lookup of a node's address still returns the node's name.
+	block := files.Block{Name: "cluster", Text: etcHosts(c, h, known) + aliasLines(c.HostPreparation.HostAliases)}
+	return append(list, files.HostsBlocks(block, f.HostsTemplate)...)
+}
+
+// aliasLines returns the /etc/hosts lines for the cluster file's host aliases.
+func aliasLines(aliases []v1alpha1.HostAlias) string {
+	var text strings.Builder
+	for _, a := range aliases {
+		fmt.Fprintf(&text, "%s %s\n", a.IP, strings.Join(a.Hostnames, " "))
+	}
+	return text.String()
 }
 
 // etcHosts returns the /etc/hosts lines for the host itself, the control plane nodes and the endpoint. It never lists

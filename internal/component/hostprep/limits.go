@@ -1,7 +1,9 @@
 package hostprep
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -10,31 +12,51 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// processes is the per-user limit of processes and threads, as in guide B. The kernel's own limit depends on memory and
-// may be lower.
-const processes = 655_350
+// defaultProcesses is the per-user limit of processes and threads, as in guide B. The kernel's own limit depends on
+// memory and may be lower.
+const defaultProcesses = 655_350
 
 // limits returns the files that set resource limits for login sessions and for services. Session limits apply at the
-// next login, and service limits after a systemd reload or a reboot. Kubewright's own units set their limits
-// explicitly. Guides B and C set the same three limits, but only for sessions, and give all users unlimited locked
-// memory, which would let any user pin all memory.
-//
-// Sessions and services start with a soft limit of cluster.SoftFiles open files, and may raise it.
+// next login, and service limits after a systemd reload or a reboot. The units of container runtimes set their limits
+// explicitly.
 //
 // On hosts that cannot raise limits, no session limits are written: every login would log a failure to set them, and
 // lower limits do no harm.
 func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
-	services := files.NewFile("/etc/systemd/system.conf.d/90-kubewright.conf", header("hostPreparation.openFiles")+
-		"[Manager]\nDefault"+cluster.LimitFiles(p))
+	head := header("hostPreparation.openFiles")
+	if p.Ulimits != (v1alpha1.Ulimits{}) {
+		head = header("hostPreparation.openFiles or hostPreparation.ulimits")
+	}
+	defaults := "[Manager]\n"
+	for directive := range strings.Lines(cluster.LimitDirectives(p)) {
+		defaults += "Default" + directive
+	}
+	services := files.NewFile("/etc/systemd/system.conf.d/90-kubewright.conf", head+defaults)
 	if !f.RaisePriority {
 		return []resource.Resource{services}
 	}
-	text := header("hostPreparation.openFiles")
+	sessions := files.NewFile("/etc/security/limits.d/90-kubewright.conf", head+sessionLimits(p))
+	return []resource.Resource{sessions, services}
+}
+
+// sessionLimits returns the lines for limits.conf(5). By default only root may lock unlimited memory. Guides B and C
+// allow it for all users, which lets any user pin all memory.
+func sessionLimits(p v1alpha1.HostPreparation) string {
+	var text strings.Builder
+	u := p.Ulimits
 	for _, who := range []string{"*", "root"} { // * matches every user except root
-		text += fmt.Sprintf("%-4s soft nofile  %d\n", who, cluster.SoftFiles)
-		text += fmt.Sprintf("%-4s hard nofile  %d\n", who, p.OpenFiles)
-		text += fmt.Sprintf("%-4s -    nproc   %d\n", who, processes)
+		fmt.Fprintf(&text, "%-4s soft nofile  %d\n", who, cluster.SoftFiles(p))
+		fmt.Fprintf(&text, "%-4s hard nofile  %d\n", who, p.OpenFiles)
+		fmt.Fprintf(&text, "%-4s -    nproc   %d\n", who, cmp.Or(u.Nproc, defaultProcesses))
+		if u.Memlock != "" {
+			fmt.Fprintf(&text, "%-4s -    memlock %s\n", who, cluster.FormatLimit(u.Memlock, 1<<10, "unlimited"))
+		}
+		if u.Core != "" {
+			fmt.Fprintf(&text, "%-4s -    core    %s\n", who, cluster.FormatLimit(u.Core, 1<<10, "unlimited"))
+		}
 	}
-	text += "root -    memlock unlimited\n"
-	return []resource.Resource{files.NewFile("/etc/security/limits.d/90-kubewright.conf", text), services}
+	if u.Memlock == "" {
+		text.WriteString("root -    memlock unlimited\n")
+	}
+	return text.String()
 }

@@ -149,7 +149,7 @@ RestartSec=5
 LimitNPROC=infinity
 LimitCORE=infinity
 # Containers inherit these. Programs that need more than the first raise it themselves, as containerd does.
-` + cluster.LimitFiles(in.Cluster.HostPreparation) + `TasksMax=infinity
+` + cluster.LimitDirectives(in.Cluster.HostPreparation) + `TasksMax=infinity
 ` + spared + in.Cluster.RuntimeSliceDirective() + `
 [Install]
 WantedBy=multi-user.target

@@ -88,7 +88,7 @@ func crioRunc() files.File {
 
 // crioService returns the upstream unit (contrib/systemd/crio.service), with the same limits as containerd's unit.
 func crioService(in component.Context, f facts.Host) string {
-	settings := cluster.LimitFiles(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
+	settings := cluster.LimitDirectives(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
 	if in.Cluster.Runtime.Proxy.URL != "" {
 		settings += "EnvironmentFile=" + crioProxyPath + "\n"
 	}

@@ -117,7 +117,7 @@ KillMode=process
 Restart=always
 RestartSec=5
 LimitNPROC=infinity
-`+cluster.LimitFiles(in.Cluster.HostPreparation)+`TasksMax=infinity
+`+cluster.LimitDirectives(in.Cluster.HostPreparation)+`TasksMax=infinity
 `+in.Cluster.RuntimeSliceDirective()+`
 [Install]
 WantedBy=multi-user.target

@@ -53,6 +53,16 @@ var importCases = []importCase{
 		"cilium_kube_proxy_replacement=strict\nweave_mtu=1376", has: texts("disabled: true"), complete: true},
 	{name: "KubeKey without kube-proxy", source: kubekeyStart + "kubernetes: {disableKubeProxy: true}",
 		lacks: texts("disabled"), says: texts("kube-proxy stays enabled")},
+	{name: "kubespray scales CoreDNS", source: kubesprayStart + "dns_min_replicas=3\ndns_nodes_per_replica=8",
+		has: texts("replicas: 3", "nodesPerReplica: 8"), complete: true},
+	{name: "RKE scales CoreDNS", source: rkeStart + "dns: {linear_autoscaler_params: {min: 1, nodes_per_replica: 4}}",
+		has: texts("nodesPerReplica: 4"), lacks: texts("replicas: 1"), complete: true},
+	{name: "KubeKey's /etc/hosts", source: kubekeyStart +
+		`dns: {nodeEtcHosts: "# storage\n192.0.2.50 NFS.example.com nfs\n192.0.2.51 ntp # clock\n"}`,
+		has: texts("ip: 192.0.2.50", "nfs.example.com", "ip: 192.0.2.51"), lacks: texts("clock"), complete: true},
+	{name: "KubeKey's /etc/hosts with invalid lines", source: kubekeyStart +
+		`dns: {nodeEtcHosts: "127.0.0.1 localhost\nnowhere a\n192.0.2.52\n192.0.2.51 ntp\n"}`,
+		has: texts("ip: 192.0.2.51"), lacks: texts("localhost", "nowhere", "192.0.2.52"), says: texts("nodeEtcHosts")},
 	{name: "one host's address", planes: "192.0.2.11 192.0.2.12 192.0.2.13",
 		source: kubeadmStart + "scheduler: {extraArgs: [{name: bind-address, value: 192.0.2.11}]}",
 		lacks:  texts("bind-address"), says: texts("belongs to one host")},

@@ -156,8 +156,24 @@ func (c *conversion) kubekeySpec() []rule {
 		{"system.skipConfigureOS", only("false", "Kubewright always prepares the hosts: see hostPreparation")},
 
 		{"dns.coredns.upstreamDNSServers", to("addons.coreDNS.upstream")},
+		{"dns.nodeEtcHosts", kubekeyHostAliases},
 		{"dns", notCarried(corefile)},
 		{"addons storage kubesphere", notCarried(notAnAddon)},
+	}
+}
+
+// kubekeyHostAliases converts lines in the format of /etc/hosts.
+func kubekeyHostAliases(f *field, n *node) {
+	text, _ := n.text()
+	for line := range strings.Lines(text) {
+		entry, _, _ := strings.Cut(line, "#")
+		if words := strings.Fields(strings.ToLower(entry)); len(words) > 0 {
+			alias := f.at("hostPreparation.hostAliases").next()
+			alias.at("ip").set(words[0], n)
+			for _, name := range words[1:] {
+				alias.at("hostnames").set(name, n)
+			}
+		}
 	}
 }
 

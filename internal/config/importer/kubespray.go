@@ -364,6 +364,8 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 
 		{"dns_mode", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"}, clusterDNS)},
 		{"upstream_dns_servers", to("addons.coreDNS.upstream")},
+		{"dns_min_replicas", to("addons.coreDNS.replicas")},
+		{"dns_nodes_per_replica", unlessZero(to("addons.coreDNS.nodesPerReplica"))},
 		{"enable_nodelocaldns", to("addons.nodeLocalDNS.enabled")},
 		{"nodelocaldns_ip", to("addons.nodeLocalDNS.address")},
 		{"metrics_server_enabled", either("", "addons.metricsServer.disabled=true")},

@@ -77,6 +77,8 @@ func (c *conversion) rkeCluster() []rule {
 		{"dns.provider", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"},
 			"Kubewright supports only CoreDNS")},
 		{"dns.upstreamnameservers", to("addons.coreDNS.upstream")},
+		{"dns.linear_autoscaler_params.min", unlessDefault("0 1", to("addons.coreDNS.replicas"))},
+		{"dns.linear_autoscaler_params.nodes_per_replica", unlessZero(to("addons.coreDNS.nodesPerReplica"))},
 		{"dns.nodelocal.ip_address", func(f *field, n *node) {
 			if text, _ := n.text(); isIP(text) {
 				f.setAll("addons.nodeLocalDNS.enabled=true", n)

@@ -47,8 +47,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	corefile, problems := corefile(in)
 	problems = append(problems, checkPlugins(in, corefile)...)
 	values := map[string]any{
-		"image": image.Name, "corefile": corefile, "replicas": in.Cluster.Addons.CoreDNS.Replicas,
-		"annotations": annotations(in),
+		"image": image.Name, "corefile": corefile, "annotations": annotations(in),
+		"replicas": replicas(in.Cluster.Addons.CoreDNS, len(in.Cluster.Nodes())),
 	}
 	addService(values, in.Cluster.ServiceAddress(serviceAddress))
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)

@@ -24,7 +24,9 @@ hosts:
 #    corefile: ""
 #    # disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 #    disabled: false
-#    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. Raise it for large clusters.
+#    # nodesPerReplica scales CoreDNS with the cluster: one replica for this many nodes in the cluster file, 1 to 5000, up to 100 replicas. 16 is a common value. If it is unset, the number of replicas is fixed.
+#    nodesPerReplica:
+#    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. With nodesPerReplica, it is the minimum.
 #    replicas: 2
 #    # upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's /etc/resolv.conf.
 #    upstream: []
@@ -295,13 +297,15 @@ hosts:
 #hostPreparation:
 #  # firewall sets the action for hosts that run firewalld or ufw: open (default) opens the cluster's ports, disable stops the firewall, and leave changes nothing, so you must open the ports yourself.
 #  firewall: "open"
+#  # hostAliases are added to /etc/hosts on every host, such as {ip: 192.0.2.50, hostnames: [registry.example.com]}, with at most 1000 names in all. Pods see them only if they use the host network.
+#  hostAliases: []
 #  # hostname sets each host's hostname to its name in this file; true by default. Turn it off if something else manages hostnames.
 #  hostname: true
 #  # journalSize is the maximum disk space for the systemd journal, such as 1G (default).
 #  journalSize: "1G"
 #  # kernelModules are loaded in addition to the modules that Kubewright needs.
 #  kernelModules: []
-#  # openFiles is the hard limit on open files for services, sessions and containers, 1024 to 1073741824; 1048576 by default. The soft limit is 1024.
+#  # openFiles is the hard limit on open files for services, sessions and containers, 1024 to 1073741824; 1048576 by default. For the soft limit, see ulimits.softOpenFiles.
 #  openFiles: 1048576
 #  # packageManagers sets additional packages and the package source, separately for apt, dnf and zypper.
 #  packageManagers:
@@ -345,6 +349,16 @@ hosts:
 #  sysctls: {}
 #  # timeZone of hosts, such as Europe/Berlin; unchanged by default.
 #  timeZone: ""
+#  # ulimits sets other resource limits, such as memlock: unlimited. They apply to new sessions and new Pods.
+#  ulimits:
+#    # core limits the size of core dumps for services, sessions and containers: 0, unlimited, or a size such as 512Mi. If it is unset, containers are unlimited, and other processes keep the host's limit.
+#    core: ""
+#    # memlock limits locked memory for services, sessions and containers: unlimited, or a size of at least 64Ki. If it is unset, root's sessions are unlimited, and other processes keep the host's limit.
+#    memlock: ""
+#    # nproc limits each user's processes and threads in login sessions, 4096 to 4194304; 655350 by default. It does not apply to services and containers.
+#    nproc:
+#    # softOpenFiles is the soft limit on open files (nofile) for services, sessions and containers, from 1024 (default) to hostPreparation.openFiles. A higher value can break programs that use select(2).
+#    softOpenFiles:
 
 ## kubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short for {disabled: true}.
 #kubeProxy:
