@@ -25,6 +25,7 @@ type Local struct {
 	tree     tree
 	hostRoot bool // true if the root is "/"
 	owners   *localOwners
+	labels   *labeler // nil without SELinux, and below another root directory
 }
 
 // tree is the subset of os.Root that Local uses. os.Root cannot follow symlinks with absolute targets, so the real root
@@ -64,13 +65,13 @@ func (hostTree) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, err
 // the Local.
 func NewLocal(root string) (Local, error) {
 	if filepath.Clean(root) == "/" {
-		return Local{hostTree{}, true, &localOwners{}}, nil
+		return Local{hostTree{}, true, &localOwners{}, hostLabeler()}, nil
 	}
 	r, err := os.OpenRoot(root)
 	if err != nil {
 		return Local{}, fmt.Errorf("opening the root directory: %w", err)
 	}
-	return Local{r, false, &localOwners{}}, nil
+	return Local{r, false, &localOwners{}, nil}, nil
 }
 
 // Close releases the root directory.
@@ -157,6 +158,9 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := l.setOwnerAndMode(temp, a); err != nil {
 		return err
 	}
+	if err := l.labels.label(temp, name, 0); err != nil {
+		return err
+	}
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
@@ -234,6 +238,10 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 	}
 	switch err := l.tree.Mkdir(l.treePath(name), 0o700); {
 	case err == nil:
+		if err := l.labels.label(name, name, fs.ModeDir); err != nil {
+			_ = l.tree.Remove(l.treePath(name)) // the next attempt would not label an existing directory
+			return err
+		}
 		if err := l.setOwnerAndMode(l.treePath(name), a); err != nil {
 			return err
 		}
@@ -261,7 +269,11 @@ func (l Local) Link(target, name string) error {
 	if err := l.tree.Symlink(target, temp); err != nil {
 		return err
 	}
-	if err := l.tree.Rename(temp, l.treePath(name)); err != nil {
+	err := l.labels.label(temp, name, fs.ModeSymlink)
+	if err == nil {
+		err = l.tree.Rename(temp, l.treePath(name))
+	}
+	if err != nil {
 		_ = l.tree.Remove(temp)
 		return err
 	}
