@@ -14,12 +14,13 @@ import (
 type Handling string
 
 // The Handling values. For a firewall, Open opens the ports that the cluster needs, and Disable stops it. For SELinux,
-// Permissive logs violations without blocking them. For both, Leave changes nothing.
+// Permissive logs violations without blocking them, and Enforcing blocks them. For both, Leave changes nothing.
 const (
 	Open       Handling = "open"
 	Disable    Handling = "disable"
 	Leave      Handling = "leave"
 	Permissive Handling = "permissive"
+	Enforcing  Handling = "enforcing"
 )
 
 // HostPreparation holds operating system settings that are applied to every host.
@@ -32,8 +33,8 @@ type HostPreparation struct {
 	// Firewall sets the action for hosts that run firewalld or ufw: open (default) opens the cluster's ports, disable
 	// stops the firewall, and leave changes nothing, so you must open the ports yourself.
 	Firewall Handling `json:"firewall,omitempty"`
-	// SELinux sets the action for hosts where SELinux is enforcing: permissive (default), or leave to keep it
-	// enforcing. Enforcing mode is untested.
+	// SELinux sets the mode on hosts with SELinux: permissive (default), enforcing, or leave to keep the current mode.
+	// Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
 	SELinux Handling `json:"selinux,omitempty"`
 	// Packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the
 	// bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a
@@ -64,7 +65,7 @@ type HostPreparation struct {
 func (v *validation) checkPreparation(p HostPreparation) {
 	const field = "hostPreparation"
 	oneOf(v, field+".firewall", p.Firewall, Open, Disable, Leave)
-	oneOf(v, field+".selinux", p.SELinux, Permissive, Leave)
+	oneOf(v, field+".selinux", p.SELinux, Permissive, Enforcing, Leave)
 	for i, name := range p.Packages {
 		v.matches(fmt.Sprintf("%s.packages[%d]", field, i), name, packageName,
 			"the name of a package, such as xfsprogs")

@@ -75,6 +75,9 @@ type Host struct {
 	KernelConfig KernelConfig `json:"kernelConfig,omitzero"`
 	// SELinux is "enforcing", "permissive", or empty if SELinux is off.
 	SELinux string `json:"selinux,omitempty"`
+	// ContainerPolicy is the path of the SELinux policy's file_contexts. It is empty if SELinux is off, or if the
+	// policy has no rules for containers.
+	ContainerPolicy string `json:"containerPolicy,omitempty"`
 	// AppArmor reports whether AppArmor is enabled in the kernel.
 	AppArmor bool `json:"appArmor,omitempty"`
 	// Packages is the package manager: "apt", "dnf", "zypper", or empty.

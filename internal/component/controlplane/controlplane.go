@@ -197,6 +197,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 				reads = append(reads, resource.DigestOf(c.EtcdAccess.CA))
 			}
 		}
+		pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(c)
 		manifest, runs, err := staticpod.Manifest(pod, reads...)
 		if err != nil {
 			return plan.Step{}, err

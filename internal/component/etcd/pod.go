@@ -54,6 +54,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 	image bundle.Part) (files.File, resource.Probe, error) {
 	keyuse.Mark(&pod, in.Keys.Accepts(rotation.Etcd))
+	pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(in.Cluster)
 	return staticpod.Manifest(pod,
 		append(component.OptionsOf(in.Cluster, "etcd").Digests(in.Cluster, h), image.Content())...)
 }

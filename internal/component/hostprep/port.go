@@ -45,10 +45,7 @@ var firewalls = []string{"firewalld.service", "ufw.service"}
 // stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
 func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
-	var list []resource.Resource
-	if p.SELinux == v1alpha1.Permissive && f.SELinux != "" {
-		list = append(list, kernel.SELinux{Mode: "permissive"})
-	}
+	list := selinux(in, h, f)
 	switch {
 	case p.Firewall == v1alpha1.Disable:
 		for _, unit := range firewalls {

@@ -46,7 +46,7 @@ func problems(in component.Context) []plan.Finding {
 			continue
 		}
 		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
-			checkSize(h, f),
+			checkSize(h, f), checkSELinux(in, h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
 			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
 			checkFamilies(in.Cluster, h, f), checkAcceptRA(in.Cluster, h, f), checkPrivacyAddresses(in.Cluster, h, f),

@@ -44,12 +44,13 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	}
 	configuration := string(b) + "\n"
 	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
-		"configuration": configuration,
-		"digest":        resource.DigestOf([]byte(configuration)),
-		"image":         image,
-		"arguments":     flannelArguments(in.Cluster),
-		"endpoint":      in.Cluster.Endpoint.Name,
-		"port":          strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
+		"configuration":  configuration,
+		"digest":         resource.DigestOf([]byte(configuration)),
+		"seLinuxOptions": component.HostFilesAccess(in.Cluster),
+		"image":          image,
+		"arguments":      flannelArguments(in.Cluster),
+		"endpoint":       in.Cluster.Endpoint.Name,
+		"port":           strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 	})
 }
 

@@ -134,6 +134,7 @@ spec:
             memory: 50Mi
         securityContext:
           privileged: false
+          seLinuxOptions: ${seLinuxOptions}
           capabilities:
             add: [NET_ADMIN, NET_RAW]
         volumeMounts:

@@ -36,7 +36,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 		programs: []string{"runc", "containerd-shim-runc-v2", "containerd", "ctr", "crictl", "cni"},
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 			f := in.Hosts[h.Name]
-			config := files.NewFile(container.ConfigPath, containerdConfig(r, f, pause))
+			config := files.NewFile(container.ConfigPath,
+				containerdConfig(r, f, pause, component.EnforcesSELinux(in.Cluster)))
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, h, f))
 			list := []resource.Resource{
 				// containerd creates these directories itself, with these modes. They are declared so that they are
@@ -84,7 +85,7 @@ func containerdPods() container.Pods {
 // containerdConfig returns config.toml in the format of containerd 2.4 (docs/man/containerd-config.toml.5.md). Omitted
 // settings keep their defaults. Users can add settings in /etc/containerd/conf.d, which the file must import
 // explicitly, because containerd otherwise reads no other file.
-func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
+func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bool) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line(
@@ -104,6 +105,9 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
 		"# Every second, as containerd 2.4 has it, each container is asked twice what it uses; kubelets and " +
 			"metrics-server ask less often.")
 	line(`stats_collect_period = "10s"`)
+	if selinux {
+		line("enable_selinux = true")
+	}
 	if !f.RaisePriority {
 		line("# This machine may not let processes be spared when memory runs out.")
 		line("restrict_oom_score_adj = true")

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	_ "embed"
+	"strconv"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -23,7 +24,7 @@ const (
 )
 
 // crioConfig returns crio.conf (docs/crio.conf.5.md in CRI-O). Omitted settings keep their defaults.
-func crioConfig(root, pause, runc string) string {
+func crioConfig(root, pause, runc string, selinux bool) string {
 	return crioHeader + `# Change runtime in the cluster file, or put more into /etc/crio/crio.conf.d.
 [crio]
 root = ` + quote(root) + `
@@ -44,7 +45,7 @@ cgroup_manager = "systemd"
 default_runtime = "runc"
 pinns_path = ` + quote(bundle.ProgramPath("pinns")) + `
 # Labels need the policy container-selinux, which a host need not have.
-selinux = false
+selinux = ` + strconv.FormatBool(selinux) + `
 irqbalance_config_restore_file = "disable"
 
 [crio.runtime.runtimes.runc]

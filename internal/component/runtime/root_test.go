@@ -23,7 +23,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 	member := plan.Step{Group: cluster.ControlPlanes, Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")},
 		Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}
 	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
-		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause")))
+		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause", false)))
 		if !own {
 			t.Fatal("RootIn does not recognize the generated configuration")
 		}

@@ -85,8 +85,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
-			Resources: slices.Concat(programs, cniDirectories(), earlierCNI(in, h), e.resources(in, h, pause)),
-			Ensures:   e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
+			Resources: slices.Concat(programs, selinuxLabels(in, h), cniDirectories(), earlierCNI(in, h),
+				e.resources(in, h, pause)),
+			Ensures: e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
 		}
 		if transition.ChangesRuntime(in, h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))

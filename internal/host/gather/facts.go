@@ -74,7 +74,9 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
 	f.KernelConfig = g.kernelConfig(f.Firewall)
-	f.SELinux = g.selinux()
+	if f.SELinux = g.selinux(); f.SELinux != "" {
+		f.ContainerPolicy = g.containerPolicy()
+	}
 	// the same check as containerd's pkg/apparmor
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)

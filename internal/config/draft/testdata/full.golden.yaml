@@ -341,7 +341,7 @@ hosts:
 #      suite: ""
 #  # packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a host, install the packages there yourself: a missing package blocks a new host, and an existing host gets a warning.
 #  packages: []
-#  # selinux sets the action for hosts where SELinux is enforcing: permissive (default), or leave to keep it enforcing. Enforcing mode is untested.
+#  # selinux sets the mode on hosts with SELinux: permissive (default), enforcing, or leave to keep the current mode. Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
 #  selinux: "permissive"
 #  # swap allows swap to stay enabled; false by default. Otherwise, swap is disabled, including after reboots.
 #  swap: false

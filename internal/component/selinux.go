@@ -1,0 +1,55 @@
+package component
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// EnforcesSELinux reports whether the cluster's containers are confined by SELinux.
+func EnforcesSELinux(c *cluster.Cluster) bool { return c.HostPreparation.SELinux == v1alpha1.Enforcing }
+
+// HostFilesAccess returns the SELinux options for an unprivileged system Pod with hostPath volumes, which the default
+// type container_t cannot use. It returns nil if containers are not confined.
+func HostFilesAccess(c *cluster.Cluster) *corev1.SELinuxOptions {
+	if !EnforcesSELinux(c) {
+		return nil
+	}
+	return &corev1.SELinuxOptions{Type: "spc_t"}
+}
+
+// LabelledPath is a binary or directory that needs a label from the container policy.
+type LabelledPath struct {
+	Path string
+	// Standard is the path at which policies expect it. Policies agree on these paths, but not on the names of types.
+	Standard string
+}
+
+// LabelledPaths returns the paths on h that need a label from the container policy, or nil if h has no confined
+// containers.
+func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
+	if !EnforcesSELinux(in.Cluster) || !cluster.RunsContainers(h) {
+		return nil
+	}
+	r := in.Cluster.RuntimeOf(h)
+	programs, root := []string{"runc", "containerd", "containerd-shim-runc-v2"}, "/var/lib/containerd"
+	if r.Name == v1alpha1.CRIO {
+		programs, root = []string{"runc", "crio"}, "/var/lib/containers/storage"
+	}
+	var list []LabelledPath
+	for _, name := range programs {
+		list = append(list, LabelledPath{bundle.ProgramPath(name), "/usr/bin/" + name})
+	}
+	// The command "kubelet" is a symlink, and only the label of the binary selects the domain.
+	kubelet := "kubernetes"
+	if member := bundle.MemberName(kubelet, "kubelet"); slices.Contains(in.BundleOf(h).Members(kubelet), member) {
+		kubelet = member
+	}
+	return append(list, LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"}, LabelledPath{r.Root, root},
+		LabelledPath{facts.VolumesDir, facts.VolumesDir})
+}

@@ -1,0 +1,22 @@
+package gather
+
+import (
+	"regexp"
+	"strings"
+)
+
+var selinuxPolicyName = regexp.MustCompile(`(?m)^[ \t]*SELINUXTYPE=[ \t]*([\w-]{1,64})\s*$`)
+
+// containerPolicy returns the path of the SELinux policy's file_contexts, or "" if the policy has no rules for
+// containers. The file lxc_contexts proves nothing: policies without such rules have it too.
+func (g *gatherer) containerPolicy() string {
+	name := "targeted" // the default of libselinux
+	if m := selinuxPolicyName.FindStringSubmatch(g.text("/etc/selinux/config")); m != nil {
+		name = m[1]
+	}
+	contexts := "/etc/selinux/" + name + "/contexts/files/file_contexts"
+	if !strings.Contains(g.text(contexts), ":container_var_lib_t:") {
+		return ""
+	}
+	return contexts
+}

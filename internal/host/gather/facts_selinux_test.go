@@ -1,0 +1,21 @@
+package gather
+
+import "testing"
+
+func TestContainerPolicy(t *testing.T) {
+	const (
+		contexts = "/etc/selinux/default/contexts/files/file_contexts"
+		rule     = "/var/lib/containerd(/.*)?\tsystem_u:object_r:container_var_lib_t:s0\n"
+	)
+	for _, c := range []struct{ name, enforce, rules, want string }{
+		{"with rules for containers", "0", rule, contexts},
+		{"without", "1", "/var/lib(/.*)?\tsystem_u:object_r:var_lib_t:s0\n", ""},
+		{"SELinux is off", "", rule, ""},
+	} {
+		f := gather(t, map[string]string{"/sys/fs/selinux/enforce": c.enforce, contexts: c.rules,
+			"/etc/selinux/config": "# SELINUXTYPE=mls\nSELINUXTYPE=default\nSETLOCALDEFS=0\n"})
+		if f.ContainerPolicy != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, f.ContainerPolicy, c.want)
+		}
+	}
+}
