@@ -469,6 +469,14 @@ tests:
   - name: TestVirtualHost
     needs: [bundles, qemu]
     covers: [hosts, test/e2e/vm-run.sh, test/e2e/ownkernel_test.go, test/e2e/vm_test.go]
+  - name: TestVirtualSELinux
+    needs: [bundles, qemu]
+    covers: [hosts, runtime, test/e2e/vm-run.sh, test/e2e/ownkernel_test.go, test/e2e/ownselinux_test.go,
+      test/e2e/vm_test.go]
+  - name: TestVirtualIPIP
+    needs: [calico, qemu]
+    covers: [distro/calico, distro/debian-12-calico.yaml, test/e2e/vm-run.sh, test/e2e/ownipip_test.go,
+      test/e2e/vm_test.go]
   - name: TestVirtualNode
     needs: [bundles, qemu]
     covers: [hosts, nodes, test/e2e/vm-run.sh, test/e2e/virtualnode_test.go]

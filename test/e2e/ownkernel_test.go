@@ -145,16 +145,21 @@ mkdir -p -m 700 /root/.ssh `+o.home+`/.ssh
 ssh-keygen -q -t ed25519 -N '' -f `+o.home+`/.ssh/id_ed25519
 cat `+o.home+`/.ssh/id_ed25519.pub >>/root/.ssh/authorized_keys
 echo "`+ownAddress+` $(cut -d ' ' -f 1-2 /etc/ssh/ssh_host_ed25519_key.pub)" >`+o.home+`/.ssh/known_hosts`)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), `apiVersion: kubewright.dev/v1alpha1
-kind: Cluster
-name: own
-ssh: {user: root, key: `+o.home+`/.ssh/id_ed25519}
-hosts:
-- {name: `+ownName+`, address: `+ownAddress+`, roles: [control-plane]}
-hostPreparation: {timeZone: Europe/Berlin}
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), ownClusterFile(o)+`hostPreparation: {timeZone: Europe/Berlin}
 timeSync: {servers: [`+otherAddress+`]}
 `)
 	return o
+}
+
+// ownClusterFile returns the required fields of a cluster file whose only host is this computer.
+func ownClusterFile(o operator) string {
+	return `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: own
+ssh: {user: root, key: ` + o.home + `/.ssh/id_ed25519}
+hosts:
+- {name: ` + ownName + `, address: ` + ownAddress + `, roles: [control-plane]}
+`
 }
 
 // oddParameters lists pre-existing sysctl settings, current and at boot, that all differ from what Kubewright wants.

@@ -16,7 +16,8 @@
 #
 # Environment (defaults):
 #   VM_ARCH     amd64 or arm64, which is always emulated
-#   VM_CACHE    /var/cache/kubewright/vm, or vm-arm64
+#   VM_SELINUX  if set, the VM is Debian 13 with SELinux in permissive mode instead of AppArmor (amd64 only)
+#   VM_CACHE    /var/cache/kubewright/vm, vm-arm64 or vm-selinux
 #   VM_TIMEOUT  1800 (seconds; includes the boot, but not building the cache)
 #   VM_MEM      4096 (MiB);  VM_CPUS  2
 #   VM_ACCEL    kvm or tcg; by default kvm if it can boot the VM's kernel
@@ -54,6 +55,16 @@ arm64)
 	;;
 *) die "VM_ARCH=$arch: want amd64 or arm64" ;;
 esac
+
+# Debian 12's policy has no container module. SELinux logs denials only if auditing is on.
+security=audit=0
+if [ -n "${VM_SELINUX:-}" ]; then
+	[ "$arch" = amd64 ] || die "VM_SELINUX needs VM_ARCH=amd64"
+	cache=${VM_CACHE:-/var/cache/kubewright/vm-selinux}
+	suite=trixie security="security=selinux audit=1 quiet"
+	packages=systemd,systemd-sysv,udev,dbus,iproute2,kmod,procps,mount,ca-certificates,openssh-server,\
+libpam-systemd,tzdata,selinux-policy-default
+fi
 
 # guest ROOT PROGRAM ARGUMENT...: run one program of the VM's architecture in ROOT.
 # The emulator is not registered with the kernel, so an arm64 program cannot start others.
@@ -124,7 +135,8 @@ build() {
 
 	# Root file system, with all of the kernel's modules.
 	if [ "$arch" = amd64 ]; then
-		mmdebstrap --quiet --variant=minbase --include="$packages" "$suite" "$root" "$sources"
+		sed "s/bookworm/$suite/g" "$sources" >"$out/deb/${sources##*/}"
+		mmdebstrap --quiet --variant=minbase --include="$packages" "$suite" "$root" "$out/deb/${sources##*/}"
 	else
 		unpack_root "$root" "$out/apt"
 	fi
@@ -187,6 +199,9 @@ build() {
 		exec systemctl poweroff --force --force &>/dev/null
 	JOB
 	chmod +x "$root/usr/local/sbin/vm-job"
+	# Label the files here, which would take minutes in the VM. mke2fs copies the labels.
+	[ -z "${VM_SELINUX:-}" ] ||
+		chroot "$root" setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /
 	truncate -s 16G "$out/root.ext4" # sparse
 	mke2fs -q -t ext4 -m 0 -d "$root" "$out/root.ext4"
 
@@ -297,7 +312,7 @@ TMPDIR=$tmp bg TERM timeout -k 5 "${VM_TIMEOUT:-1800}" ${VM_NETNS:+nsenter "--ne
 	"$qemu" "${accel[@]}" \
 	-smp "${VM_CPUS:-2}" -m "${VM_MEM:-4096}" -nodefaults -display none "${options[@]}" \
 	-kernel "$cache/vmlinuz" -initrd "$cache/initrd" \
-	-append "console=$console panic=-1 mitigations=off audit=0 $groups net.ifnames=0 $boot" \
+	-append "console=$console panic=-1 mitigations=off $security $groups net.ifnames=0 $boot" \
 	-drive "$drive,snapshot=on,file=$cache/root.ext4" \
 	-drive "$drive,file=$tmp/work" -drive "$drive,file=$tmp/job" \
 	-serial "file:$log" "${output[@]}" </dev/null >&"$out"

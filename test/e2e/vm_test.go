@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -42,11 +43,66 @@ func TestOtherControlGroups(t *testing.T) {
 }
 
 // TestVirtualHost runs TestOwnKernel in a virtual machine.
-func TestVirtualHost(t *testing.T) {
+func TestVirtualHost(t *testing.T) { testHostInVM(t, "TestOwnKernel") }
+
+// TestVirtualSELinux runs TestOwnSELinux in a virtual machine with Debian 13's SELinux policy.
+func TestVirtualSELinux(t *testing.T) {
+	testHostInVM(t, "TestOwnSELinux", "VM_SELINUX=1", "VM_CGROUP=v2")
+}
+
+// testHostInVM runs a test that prepares the virtual machine as a host. env is passed to vm-run.sh.
+func testHostInVM(t *testing.T, test string, env ...string) {
+	t.Helper()
 	dir := t.TempDir()
 	smallBundle(t, filepath.Join(dir, "data", "kubewright", "bundles"))
 	must(t, "cp", operator{}.hostsOnly(t).program, filepath.Join(dir, "kubewright"))
-	testInVM(t, dir, "XDG_DATA_HOME=/work-in/data ./e2e.test -test.v -test.run '^TestOwnKernel$'", "TestOwnKernel")
+	testInVM(t, dir, "XDG_DATA_HOME=/work-in/data ./e2e.test -test.v -test.run '^"+test+"$'", test, env...)
+}
+
+// TestVirtualIPIP runs TestOwnIPIP in a virtual machine, whose kernel has IPIP, with the files of the image
+// calico/node.
+func TestVirtualIPIP(t *testing.T) {
+	s, err := bundle.Open(store(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := s.List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range all {
+		image, found := b.Image("calico/node")
+		if !found {
+			continue
+		}
+		dir := t.TempDir()
+		for _, layer := range image.Blobs {
+			extractLayer(t, s.BlobPath(layer.Digest), filepath.Join(dir, "calico-node"))
+		}
+		testInVM(t, dir, "./e2e.test -test.v -test.run '^TestOwnIPIP$'", "TestOwnIPIP")
+		return
+	}
+	t.Fatal("no bundle contains Calico: make bundles WITH=calico")
+}
+
+// extractLayer extracts a zstd-compressed image layer into dir.
+func extractLayer(t *testing.T, blob, dir string) {
+	t.Helper()
+	compressed, err := os.ReadFile(blob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive, err := zstd.NewReader(bytes.NewReader(compressed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	must(t, "mkdir", "-p", dir)
+	tar := exec.CommandContext(t.Context(), "tar", "--extract", "--keep-directory-symlink", "--directory", dir)
+	tar.Stdin = archive
+	if out, err := tar.CombinedOutput(); err != nil {
+		t.Fatalf("extracting %s: %v\n%s", blob, err, out)
+	}
 }
 
 // otherCgroups returns the cgroup version that this computer does not use, as a value for VM_CGROUP.
@@ -63,19 +119,19 @@ func otherCgroups(t *testing.T) string {
 }
 
 // testInVM builds these tests into dir, next to kubewright, and runs a command there in a virtual machine. The named
-// test must pass.
-func testInVM(t *testing.T, dir, command, test string) {
+// test must pass. env overrides the settings of vm-run.sh.
+func testInVM(t *testing.T, dir, command, test string, env ...string) {
 	t.Helper()
 	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-tags", "ownkernel", "-o",
 		filepath.Join(dir, "e2e.test"), ".")
-	version := otherCgroups(t)
+	env = append([]string{"VM_CGROUP=" + otherCgroups(t), "VM_TIMEOUT=2400"}, env...)
 	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir, "export KUBEWRIGHT=/work-in/kubewright; "+command)
-	vm.Env = append(os.Environ(), "VM_CGROUP="+version, "VM_TIMEOUT=2400")
+	vm.Env = append(os.Environ(), env...)
 	var said strings.Builder
 	vm.Stdout = io.MultiWriter(&said, t.Output()) // stream the output, or a timeout would leave nothing to read
 	vm.Stderr = vm.Stdout
 	if err := vm.Run(); err != nil || !strings.Contains(said.String(), "--- PASS: "+test+" ") {
-		t.Errorf("%s did not pass with cgroup %s: %v", test, version, err)
+		t.Errorf("%s did not pass with %s: %v", test, env, err)
 	}
 }
 
