@@ -52,6 +52,10 @@ areas:
   endpoint: [internal/component/loadbalancer]
   network: [internal/component/network, internal/component/kubeproxy, internal/component/addon, distro/calico,
     distro/flannel, distro/coredns]
+  ipv6: [internal/component/network, internal/component/kubeproxy, internal/component/addon,
+    internal/component/hostprep, internal/component/loadbalancer, internal/resource/kernel, internal/inspect/status,
+    internal/machines, distro/calico, distro/flannel, test/e2e/ipv6_test.go, test/e2e/ipv6cluster_test.go,
+    test/e2e/ipv6checks_test.go, test/e2e/routeradverts_test.go]
   applications: [internal/component/addon, internal/component/charts, internal/component/manifests,
     internal/resource/addon, internal/resource/helm, internal/resource/manifest, internal/resource/kubeapi,
     internal/resource/workload, internal/resource/container, internal/cluster/application, internal/bundle/content,
@@ -334,6 +338,22 @@ tests:
   - name: TestUpstreamNetwork
     needs: [calico]
     covers: [network, test/e2e/upstream_test.go, test/e2e/upstreambuild_test.go, test/upstream]
+  - name: TestUpstreamDualStack
+    needs: [bundles]
+    covers: [ipv6, test/e2e/upstream_test.go, test/e2e/upstreambuild_test.go, test/upstream]
+    timeout: 30m
+  - name: TestIPv4First
+    needs: [addons]
+    covers: [ipv6, distro/metallb]
+    timeout: 20m
+  - name: TestIPv6First
+    needs: [calico]
+    covers: [ipv6]
+    timeout: 20m
+  - name: TestIPv6Only
+    needs: [docker-registry]
+    covers: [ipv6, etcd, registry, backup]
+    timeout: 20m
 
   # Container runtimes and the registry
   - name: TestRuntime

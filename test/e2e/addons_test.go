@@ -61,7 +61,12 @@ func (o operator) writeFile(t *testing.T, path, content string) {
 
 // fetchPage requests a site's first page from port 80 of an address, on a new connection.
 func fetchPage(t *testing.T, address, site string) (string, error) {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/", nil)
+	return fetchURL(t, "http://"+address+"/", site)
+}
+
+// fetchURL requests a URL on a new connection. If site is not empty, it replaces the Host header.
+func fetchURL(t *testing.T, url, site string) (string, error) {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
 	}

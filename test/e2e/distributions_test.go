@@ -13,8 +13,7 @@ import (
 // virtualIP returns an unused address in the network of the test machines.
 func (o operator) virtualIP(t testing.TB) string {
 	t.Helper()
-	m1 := o.address(t, "m1")
-	return m1[:strings.LastIndex(m1, ".")] + ".100"
+	return inSameSubnet(o.address(t, "m1"), 100)
 }
 
 // TestDistributions creates one cluster from Debian 12 (m1), Debian 13 (m2, m4) and simulated unknown distributions

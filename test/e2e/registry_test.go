@@ -31,12 +31,23 @@ type registryUser struct{ options []remote.Option }
 func (o operator) pushBundle(t *testing.T) registryUser {
 	t.Helper()
 	mentions(t, o.must(t, "bundle", "push", "--save-ca", "ca.crt"), "docker login --username admin")
+	return o.registryUser(t, dialRegistry)
+}
+
+// dialRegistry opens a connection that fails soon if the registry's host loses power.
+func dialRegistry(ctx context.Context, network, address string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 2 * time.Second}).DialContext(ctx, network, address)
+}
+
+// registryUser returns a user that trusts ca.crt and connects with dial.
+func (o operator) registryUser(t *testing.T,
+	dial func(context.Context, string, string) (net.Conn, error)) registryUser {
+	t.Helper()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(must(t, "cat", filepath.Join(o.dir, "ca.crt"))))
 	return registryUser{[]remote.Option{remote.WithAuth(&authn.Basic{Username: "admin", Password: registryPassword}),
 		remote.WithTransport(&http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
-			TLSHandshakeTimeout: 5 * time.Second,
-			DialContext:         (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 2 * time.Second}).DialContext})}}
+			TLSHandshakeTimeout: 5 * time.Second, DialContext: dial})}}
 }
 
 // push pushes a random index of two images.

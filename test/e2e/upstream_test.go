@@ -36,12 +36,35 @@ func TestUpstreamNetwork(t *testing.T) {
 	}
 	bin := buildUpstream(t)
 	cases := upstreamCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
-	reasons := knownFailures(t, cases)
+	reasons := knownFailures(t, "Known failures", cases)
 	if cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) }); len(cases) == 0 {
 		t.Fatalf("-upstream-cases: no case matches %s", only)
 	}
-	o := upstreamCluster(t, bin)
+	f := newFixture(t, "upstream")
+	f.machines(t, "up", "--count", "3")
+	o := newOperator(t, f, "")
+	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
+	t.Logf("network: %s", *upstreamNetwork)
+	o.runUpstreamCases(t, cases, reasons, "-ginkgo.timeout=8m")
+}
 
+// TestUpstreamDualStack runs Kubernetes' own dual-stack cases. Most of them use the second IP family, which is IPv6.
+func TestUpstreamDualStack(t *testing.T) {
+	bin := buildUpstream(t)
+	cases := dualStackCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
+	reasons := knownFailures(t, "Known dual-stack failures", cases)
+	c := newIPCluster(t, "upstreamdual", 3, ipv4, ipv6)
+	c.createUpstreamCluster(t, bin, c.clusterFile(t, "", "control-plane", "worker", "worker"))
+	// Without -num-nodes, the cases that need two schedulable nodes are skipped.
+	c.runUpstreamCases(t, cases, reasons, "-ginkgo.timeout=4m -num-nodes=2")
+	if t.Failed() {
+		c.logNetworks(t)
+	}
+}
+
+// runUpstreamCases runs cases in parallel, and passes the flags to the suite. reasons holds the known failures.
+func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[string]string, flags string) {
+	t.Helper()
 	var passed, failed atomic.Int64
 	var running sync.WaitGroup
 	slots, start := make(chan struct{}, upstreamAtOnce), time.Now()
@@ -50,7 +73,7 @@ func TestUpstreamNetwork(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-slots }()
 			t.Run(upstreamTitle(c), func(t *testing.T) {
-				if o.upstreamCase(t, c, reasons[upstreamTitle(c)]) {
+				if o.upstreamCase(t, c, reasons[upstreamTitle(c)], flags) {
 					passed.Add(1)
 				} else {
 					failed.Add(1)
@@ -59,8 +82,7 @@ func TestUpstreamNetwork(t *testing.T) {
 		})
 	}
 	running.Wait()
-	t.Logf("%5.1fs  network: %s: %d cases passed, %d failed", time.Since(start).Seconds(), *upstreamNetwork,
-		passed.Load(), failed.Load())
+	t.Logf("%5.1fs  %d cases passed, %d failed", time.Since(start).Seconds(), passed.Load(), failed.Load())
 	if ran := int(passed.Load() + failed.Load()); ran != len(cases) {
 		t.Errorf("%d cases ran; want %d", ran, len(cases))
 	}
@@ -88,21 +110,35 @@ func upstreamCases(t *testing.T, list string) (cases []string) {
 	return cases
 }
 
+// dualStackCases selects the full names of the dual-stack cases from the suite's list, except for the SCTP case.
+func dualStackCases(t *testing.T, list string) []string {
+	t.Helper()
+	const want = 22
+	cases := slices.DeleteFunc(regexp.MustCompile(`\[sig-network\] .*`).FindAllString(list, -1), func(c string) bool {
+		return !strings.Contains(c, "[Feature:IPv6DualStack]") || strings.Contains(c, "SCTPConnectivity")
+	})
+	if len(cases) != want {
+		t.Fatalf("there are %d dual-stack cases; want %d: see %s\n%s", len(cases), want, upstreamPage,
+			strings.Join(cases, "\n"))
+	}
+	return cases
+}
+
 // upstreamTitle returns the name of a case without its labels.
 func upstreamTitle(c string) string {
 	return strings.TrimSpace(regexp.MustCompile(` ?\[[^]]*\]`).ReplaceAllString(c, ""))
 }
 
-// knownFailures returns the reason that upstreamPage gives for each known failure, by title.
-func knownFailures(t *testing.T, cases []string) map[string]string {
+// knownFailures returns the reason that a section of upstreamPage gives for each known failure, by title.
+func knownFailures(t *testing.T, heading string, cases []string) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../" + upstreamPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, found := strings.Cut(string(page), "\n## Known failures\n")
+	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
 	if !found {
-		t.Fatalf("%s has no section \"Known failures\"", upstreamPage)
+		t.Fatalf("%s has no section %q", upstreamPage, heading)
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	reasons := map[string]string{}
@@ -115,15 +151,12 @@ func knownFailures(t *testing.T, cases []string) map[string]string {
 	return reasons
 }
 
-// upstreamCluster creates a cluster with the test images on its workers. The suite runs on the control plane node, so
-// that no case can reach the internet.
-func upstreamCluster(t *testing.T, bin string) operator {
+// createUpstreamCluster applies a cluster file and loads the test images on the workers m2 and m3. The suite runs on
+// the control plane node m1, so that no case can reach the internet.
+func (o operator) createUpstreamCluster(t *testing.T, bin, file string) {
 	t.Helper()
 	images := upstreamImages(t, bin)
-	f := newFixture(t, "upstream")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
+	o.writeFile(t, "cluster.yaml", file)
 	o.must(t, "apply", "--yes")
 	for _, m := range []string{"m2", "m3"} {
 		o.copyTo(t, m, images, "/root/images")
@@ -132,17 +165,16 @@ func upstreamCluster(t *testing.T, bin string) operator {
 	}
 	o.copyTo(t, "m1", bin, "/root/suite")
 	o.kube(t, "wait --for=condition=Ready nodes --all --timeout=5m")
-	return o
 }
 
 // upstreamCase runs one case in its own process and reports whether it passed. A non-empty reason marks a known
 // failure, which does not fail the test.
-func (o operator) upstreamCase(t *testing.T, c, reason string) bool {
+func (o operator) upstreamCase(t *testing.T, c, reason, flags string) bool {
 	t.Helper()
 	start := time.Now()
 	focus := strings.ReplaceAll(regexp.QuoteMeta(c), "'", `\x27`) + "$"
 	r := o.try(t, "m1", "/root/suite/upstream -kubeconfig=/etc/kubernetes/admin.conf -provider=skeleton "+
-		"-ginkgo.no-color -ginkgo.silence-skips -ginkgo.timeout=8m -ginkgo.focus='"+focus+"' 2>&1")
+		"-ginkgo.no-color -ginkgo.silence-skips "+flags+" -ginkgo.focus='"+focus+"' 2>&1")
 	took, title := time.Since(start).Seconds(), upstreamTitle(c)
 	// The exit code is not enough, because it is also 0 for a skipped case.
 	switch {

@@ -52,7 +52,7 @@ const upstreamLayer = `
 sources=/etc/apt/sources.list.d/debian.sources
 [ -s $sources ] || sources=/etc/apt/sources.list
 mmdebstrap --mode=root --variant=extract \
-	--include=base-files,bind9-dnsutils,coreutils,curl,dash,libc-bin,netcat-openbsd '' "$1" $sources >&2
+	--include=base-files,bind9-dnsutils,coreutils,curl,dash,grep,libc-bin,netcat-openbsd '' "$1" $sources >&2
 cd "$1"
 ln -s nc.openbsd bin/nc
 echo 'hosts: files dns' >etc/nsswitch.conf

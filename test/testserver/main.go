@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 const usage = `usage:
   testserver serve PORT                    serve /hostname and /healthz
   testserver connect HOST:PORT             exit with 0 if a TCP connection succeeds
+  testserver resolve SERVER NAME           print the IPv4 and IPv6 addresses that a DNS server has for a name
   testserver deny PORT CERTIFICATE KEY     run an admission webhook that denies every request
   testserver admit PORT CERTIFICATE KEY    run an admission webhook that admits every request with a warning
   testserver old-client                    in a Pod: poll the API with the token and CA read at startup
@@ -44,6 +46,8 @@ func run(args []string) error {
 			return err
 		}
 		return c.Close()
+	case len(args) == 3 && args[0] == "resolve":
+		return resolve(args[1], args[2])
 	case len(args) == 4 && (args[0] == "deny" || args[0] == "admit"):
 		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { judge(w, r, args[0] == "admit") })
 		return http.ListenAndServeTLS(":"+args[1], args[2], args[3], nil)
@@ -65,6 +69,20 @@ func run(args []string) error {
 		return writeImage(os.Stdout)
 	}
 	return errors.New(usage)
+}
+
+// resolve queries one DNS server for a name, and prints each address on a line.
+func resolve(server, name string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(server, "53"))
+	}}
+	addresses, err := resolver.LookupHost(ctx, name)
+	for _, a := range addresses {
+		fmt.Println(a)
+	}
+	return err
 }
 
 func hostname(w http.ResponseWriter, _ *http.Request) {
