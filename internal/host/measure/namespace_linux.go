@@ -9,8 +9,11 @@ import (
 )
 
 // runInNamespace calls do in the network namespace that the open file refers to. Sockets that do creates stay in that
-// namespace, whichever goroutine uses them later.
+// namespace, whichever goroutine uses them later. A nil file selects the process's own namespace.
 func runInNamespace(namespace *os.File, do func() error) error {
+	if namespace == nil {
+		return do()
+	}
 	done := make(chan error, 1)
 	go func() {
 		// The thread is never unlocked, so it exits with this goroutine and no other code runs in the namespace by

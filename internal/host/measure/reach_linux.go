@@ -15,14 +15,17 @@ import (
 // same dead Service endpoint.
 var attemptTimeouts = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
 
-// Reach probes targets concurrently from the network namespace at the given path. A TCP target that refuses the
-// connection (RST) counts as reached.
+// Reach probes targets concurrently from the network namespace at the given path, or from the host's own network if
+// the path is empty. A TCP target that refuses the connection (RST) counts as reached.
 func Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, error) {
-	f, err := os.Open(namespace)
-	if err != nil {
-		return nil, fmt.Errorf("opening the network namespace: %w", err)
+	var f *os.File
+	if namespace != "" {
+		var err error
+		if f, err = os.Open(namespace); err != nil {
+			return nil, fmt.Errorf("opening the network namespace: %w", err)
+		}
+		defer func() { _ = f.Close() }()
 	}
-	defer func() { _ = f.Close() }()
 	list, failed := make([]Reached, len(targets)), make([]error, len(targets))
 	var all sync.WaitGroup
 	for i, t := range targets {

@@ -224,3 +224,15 @@ func TestReachEnds(t *testing.T) {
 		t.Errorf("with a file that is not a namespace: %v", err)
 	}
 }
+
+func TestReachFromHost(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	got, err := Reach(t.Context(), "", []Target{{At: netip.MustParseAddrPort(l.Addr().String())}})
+	if err != nil || len(got) != 1 || got[0].Obstacle != "" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -19,6 +20,8 @@ type PodReachReport struct {
 	// Restricted lists namespaces whose Pods may be blocked from the targets on purpose. Their Pods are never used.
 	Restricted []string         `json:"restricted,omitempty"`
 	Targets    []measure.Target `json:"targets"`
+	// HostTargets are probed from the host's own network.
+	HostTargets []measure.Target `json:"hostTargets,omitempty"`
 }
 
 // PodReachFound describes which targets a Pod can reach.
@@ -29,6 +32,8 @@ type PodReachFound struct {
 	Pod       string `json:"pod,omitempty"`
 	// Reached holds one result per target, in the same order.
 	Reached []measure.Reached `json:"reached,omitempty"`
+	// HostReached holds one result per host target, in the same order.
+	HostReached []measure.Reached `json:"hostReached,omitempty"`
 }
 
 // maxReachPods is the number of Pods tried per machine. One Pod is not enough, because it may have special networking,
@@ -38,12 +43,29 @@ const maxReachPods = 2
 // ID returns the same ID on every host.
 func (r PodReachReport) ID() resource.ID { return resource.ID{Kind: "pod-reach", Name: "machine"} }
 
-// Look probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every target, Look
-// tries another and returns the better result.
+// Look probes from a Pod and from the host at the same time.
 func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	var fromHost []measure.Reached
+	var hostErr error
+	var probing sync.WaitGroup
+	if len(r.HostTargets) > 0 {
+		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, "", r.HostTargets) })
+	}
+	found, err := r.probeFromPod(ctx, env)
+	probing.Wait()
+	if err = cmp.Or(err, hostErr); err != nil {
+		return nil, err
+	}
+	found.HostReached = fromHost
+	return found, nil
+}
+
+// probeFromPod probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every
+// target, it tries another and returns the better result.
+func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (PodReachFound, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
-		return nil, err
+		return PodReachFound{}, err
 	}
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
 		return p.GetState() != cri.PodSandboxState_SANDBOX_READY ||
@@ -70,7 +92,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil, ctx.Err()
+			return PodReachFound{}, ctx.Err()
 		case err != nil: // the Pod may have exited in the meantime
 			failed = append(failed, err)
 			continue
@@ -92,7 +114,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 		}
 	}
 	if best.Pod == "" && len(failed) > 0 {
-		return nil, errors.Join(failed...)
+		return PodReachFound{}, errors.Join(failed...)
 	}
 	return best, nil
 }

@@ -95,3 +95,17 @@ func TestPodReachReport(t *testing.T) {
 		t.Errorf("with no accessible network namespace: %v", err)
 	}
 }
+
+// A control plane node often runs no Pod on the Pod network.
+func TestPodReachReportFromHost(t *testing.T) {
+	target := measure.Target{At: netip.MustParseAddrPort("10.244.1.2:53")}
+	m := hosttest.New("cp1", nil)
+	m.SetRuntime(&hosttest.Runtime{})
+	m.SetMeasured(hosttest.Measured{
+		Unreached: map[string][]measure.Reached{"": {{Target: target, Obstacle: measure.Rejected}}}})
+	found, err := container.PodReachReport{HostTargets: []measure.Target{target}}.Look(t.Context(), m.Env(nil))
+	got, _ := found.(container.PodReachFound)
+	if err != nil || len(got.HostReached) != 1 || got.HostReached[0].Obstacle != measure.Rejected {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
