@@ -241,6 +241,8 @@ type Kernel interface {
 	AddAddress(link string, address netip.Prefix) error
 	// RemoveAddress removes an address from a network interface.
 	RemoveAddress(link string, address netip.Prefix) error
+	// GatewayRoutes counts, by interface name, the routes that lead through a gateway to subnets of a CIDR.
+	GatewayRoutes(within netip.Prefix) (map[string]int, error)
 	// RemoveRoutes deletes the routes to a CIDR and to its subnets.
 	RemoveRoutes(to netip.Prefix) error
 	// RemoveIPSets deletes the IP sets whose names start with prefix.

@@ -107,6 +107,10 @@ type Host struct {
 	// Networks lists the host's addresses and routes, except default routes and what known network plugins, kube-proxy
 	// and DNS caches create on their own interfaces.
 	Networks []Network `json:"networks,omitempty"`
+	// NoDefaultRoute holds the IP families for which the main routing table has no default route.
+	NoDefaultRoute Families `json:"noDefaultRoute,omitzero"`
+	// Networkd reports whether systemd-networkd.service is active.
+	Networkd bool `json:"networkd,omitempty"`
 	// Free holds the free disk space in bytes for "/" and "/var/lib".
 	Free map[string]uint64 `json:"free,omitempty"`
 	// NoExec lists the directories among ProgramDirs and VolumesDir that are mounted noexec, or would be without their

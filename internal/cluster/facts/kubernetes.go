@@ -56,6 +56,8 @@ type Kubernetes struct {
 	// DefaultIPTables reports whether the host has iptables on record as kube-proxy's default mode (see
 	// DefaultIPTablesFile).
 	DefaultIPTables bool `json:"defaultIPTables,omitempty"`
+	// Flannel reports whether flannel has announced the node since the host booted (see FlannelSubnetFile).
+	Flannel bool `json:"flannel,omitempty"`
 	// Calico is the host's Calico record, or nil if Kubewright has not installed Calico.
 	Calico *Calico `json:"calico,omitempty"`
 	// Kubelet reports whether the kubelet's health check passes.

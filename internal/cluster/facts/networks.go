@@ -14,3 +14,9 @@ type Network struct {
 	// Gateway is the next hop of a route, if it has one.
 	Gateway netip.Addr `json:"gateway,omitzero"`
 }
+
+// Families is a set of IP families.
+type Families struct {
+	IPv4 bool `json:"ipv4,omitempty"`
+	IPv6 bool `json:"ipv6,omitempty"`
+}

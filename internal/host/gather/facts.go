@@ -238,7 +238,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 		number = number[:end]
 	}
 	f.Systemd, _ = strconv.Atoi(number)
-	names := slices.Concat(clocks, carriers, []string{resolver, firewalld}, otherFirewalls)
+	names := slices.Concat(clocks, carriers, []string{resolver, networkd, firewalld}, otherFirewalls)
 	found, err := g.env.Systemd.Units(g.ctx, names...)
 	g.recordError(err)
 	units := map[string]resource.UnitState{}
@@ -246,6 +246,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 		units[names[i]] = u
 	}
 	f.Resolver = len(active([]string{resolver}, units)) > 0
+	f.Networkd = len(active([]string{networkd}, units)) > 0
 	f.Clocks = active(clocks, units)
 	f.Carries = active(carriers, units)
 	f.Docker = g.docker(units[facts.DockerUnit])

@@ -127,6 +127,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
+	k.Flannel = k.Joined && g.exists(facts.FlannelSubnetFile)
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
 		unhealthy, err := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}.Check(g.ctx,

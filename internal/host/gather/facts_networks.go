@@ -32,6 +32,20 @@ func (g *gatherer) network(f *facts.Host) {
 	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	f.Networks = networks(links, all, routes)
 	g.ipv6(f, links, all, routes)
+	f.NoDefaultRoute = withoutDefaultRoute(routes)
+}
+
+// networkd is the unit that configures the network on Ubuntu servers and many cloud images.
+const networkd = "systemd-networkd.service"
+
+// withoutDefaultRoute returns the IP families that have no default route.
+func withoutDefaultRoute(routes []netlink.Route) facts.Families {
+	lacks := func(family int) bool {
+		return !slices.ContainsFunc(routes, func(r netlink.Route) bool {
+			return r.Family == family && r.Type == unix.RTN_UNICAST && prefixOf(r.Dst).Bits() <= defaultRouteBits
+		})
+	}
+	return facts.Families{IPv4: lacks(unix.AF_INET), IPv6: lacks(unix.AF_INET6)}
 }
 
 // clusterLinks matches the interfaces of flannel, Calico, Cilium, kube-proxy, kube-router and node-local DNS caches.

@@ -49,3 +49,14 @@ func TestNetworks(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestWithoutDefaultRoute(t *testing.T) {
+	_, everywhere, _ := net.ParseCIDR("::/0")
+	_, subnet, _ := net.ParseCIDR("fd00::/64")
+	got := withoutDefaultRoute([]netlink.Route{{Family: unix.AF_INET, Type: unix.RTN_UNICAST},
+		{Family: unix.AF_INET6, Type: unix.RTN_UNICAST, Dst: subnet},
+		{Family: unix.AF_INET6, Type: unix.RTN_UNREACHABLE, Dst: everywhere}})
+	if got.IPv4 || !got.IPv6 {
+		t.Errorf("got %+v; want only IPv6", got)
+	}
+}

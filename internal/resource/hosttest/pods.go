@@ -110,6 +110,19 @@ func (k kernel) RemoveAddress(link string, address netip.Prefix) error {
 
 func (k kernel) RemoveIPSets(prefix string) error { return k.m.before("remove IP sets %s*", prefix) }
 
+// GatewayRoutes reports every route as leading through eth0.
+func (k kernel) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
+	k.m.mu.Lock()
+	defer k.m.mu.Unlock()
+	counts := map[string]int{}
+	for _, r := range k.m.routes {
+		if within.Contains(r.Addr()) && r.Bits() > within.Bits() {
+			counts["eth0"]++
+		}
+	}
+	return counts, nil
+}
+
 func (k kernel) RemoveRoutes(to netip.Prefix) error {
 	if err := k.m.before("remove routes to %s", to); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/moby/sys/mountinfo"
@@ -114,25 +115,53 @@ func (Local) RemoveAddress(link string, address netip.Prefix) error {
 	return err
 }
 
-// RemoveRoutes removes the routes to destinations within a CIDR, from the main table only.
-func (Local) RemoveRoutes(to netip.Prefix) error {
+// routesWithin returns the main table's routes to a CIDR and to its subnets.
+func routesWithin(to netip.Prefix) ([]netlink.Route, error) {
 	family := unix.AF_INET6
 	if to.Addr().Is4() {
 		family = unix.AF_INET
 	}
 	routes, err := retryDump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, family) })
+	return slices.DeleteFunc(routes, func(r netlink.Route) bool {
+		if r.Dst == nil {
+			return true
+		}
+		a, ok := netip.AddrFromSlice(r.Dst.IP)
+		bits, _ := r.Dst.Mask.Size()
+		return !ok || !to.Contains(a.Unmap()) || bits < to.Bits()
+	}), err
+}
+
+// GatewayRoutes counts the routes in the main table only.
+func (Local) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
+	routes, err := routesWithin(within)
+	if err != nil {
+		return nil, err
+	}
+	links, err := retryDump(netlink.LinkList)
+	if err != nil {
+		return nil, err
+	}
+	names := map[int]string{}
+	for _, l := range links {
+		names[l.Attrs().Index] = l.Attrs().Name
+	}
+	counts := map[string]int{}
+	for _, r := range routes {
+		if bits, _ := r.Dst.Mask.Size(); r.Gw != nil && bits > within.Bits() {
+			counts[names[r.LinkIndex]]++
+		}
+	}
+	return counts, nil
+}
+
+// RemoveRoutes removes the routes to destinations within a CIDR, from the main table only.
+func (Local) RemoveRoutes(to netip.Prefix) error {
+	routes, err := routesWithin(to)
 	if err != nil {
 		return err
 	}
 	for _, r := range routes {
-		if r.Dst == nil {
-			continue
-		}
-		a, ok := netip.AddrFromSlice(r.Dst.IP)
-		bits, _ := r.Dst.Mask.Size()
-		if !ok || !to.Contains(a.Unmap()) || bits < to.Bits() {
-			continue
-		}
 		if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("%s: %w", r.Dst, err)
 		}

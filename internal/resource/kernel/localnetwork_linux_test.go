@@ -59,6 +59,13 @@ func localAddresses4And6() error {
 	if err := has(old, stays); err != nil {
 		return err
 	}
+	for pods, route := range map[string][2]string{
+		"10.244.0.0/16": {"10.244.2.0/24", "10.244.1.2"}, "fd00:1::/56": {"fd00:1:0:2::/64", "fd00:1::2"},
+	} {
+		if err := countAndRemoveRoute(bridge, netip.MustParsePrefix(pods), route[0], route[1]); err != nil {
+			return fmt.Errorf("%s: %w", pods, err)
+		}
+	}
 	// Removing an address twice is not an error.
 	if err := errors.Join(k.RemoveAddress("cni0", old), k.RemoveAddress("cni0", old), has(stays)); err != nil {
 		return err
@@ -67,4 +74,25 @@ func localAddresses4And6() error {
 		return fmt.Errorf("a missing interface has addresses %v, %v", got, err)
 	}
 	return nil
+}
+
+// countAndRemoveRoute adds a route to a subnet of the Pod CIDR, and checks that it is counted and removed. The link's
+// own route is in that CIDR too, but has no gateway.
+func countAndRemoveRoute(link netlink.Link, pods netip.Prefix, subnet, gateway string) error {
+	to, err := netlink.ParseIPNet(subnet)
+	if err != nil {
+		return err
+	}
+	if err := netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: to,
+		Gw: netip.MustParseAddr(gateway).AsSlice()}); err != nil {
+		return err
+	}
+	var k Local
+	before, errBefore := k.GatewayRoutes(pods)
+	errRemove := k.RemoveRoutes(pods)
+	after, errAfter := k.GatewayRoutes(pods)
+	if len(before) != 1 || before[link.Attrs().Name] != 1 || len(after) != 0 {
+		return fmt.Errorf("counted %v before and %v after the removal", before, after)
+	}
+	return errors.Join(errBefore, errRemove, errAfter)
 }
