@@ -35,6 +35,7 @@ func calico(c *cluster.Cluster) plugin {
 	case v1alpha1.VXLAN:
 		p.overhead4, p.overhead6 = overhead, overhead+20
 		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
+		p.vxlan4, p.vxlan6 = "vxlan.calico", "vxlan-v6.calico"
 		p.hint += "UDP port 4789 is open between them"
 		return p
 	case v1alpha1.IPIP:

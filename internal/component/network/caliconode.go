@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -48,18 +47,16 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
 	if n.Plugin != v1alpha1.Calico {
 		var ranges [][]map[string]string
-		extra := 0
 		for _, p := range prefixes(n.PodRanges) {
 			subnet := "usePodCidr"
 			if p.Addr().Is6() {
 				subnet += "IPv6"
 			}
 			ranges = append(ranges, []map[string]string{{"subnet": subnet}})
-			extra = max(extra, Overhead(in.Cluster, p.Addr()))
 		}
 		// Using the same network name keeps the addresses of existing Pods on the bridge allocated.
 		name, ipam = cniNetwork, map[string]any{"type": "host-local", "ranges": ranges}
-		mtu = cmp.Or(n.MTU, max(0, mtuOf(in, h)-extra))
+		mtu = podMTU(in, h)
 	}
 	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers always encode
 		"cniVersion": "1.0.0", "name": name,

@@ -55,7 +55,11 @@ func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !c.IsNode(h) || c.Network.Plugin == v1alpha1.NoPlugin || pluginOf(c).ownAddresses {
 		return nil
 	}
-	return []resource.Report{kubenode.LeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
+	list := []resource.Report{kubenode.LeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
+	if routesDirectly(c) {
+		list = append(list, kubenode.FlannelRoutesReport{Ranges: prefixes(c.Network.PodRanges)})
+	}
+	return list
 }
 
 func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {

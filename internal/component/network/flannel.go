@@ -23,11 +23,13 @@ var flannelManifest string
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, syncPodCIDR: flannelSubnet,
-		rollouts: flannelRollouts, hint: "check that flannel is running on both nodes",
+		rollouts: flannelRollouts, nodeSteps: flannelNodeSteps, problems: flannelFindings,
+		hint: "check that flannel is running on both nodes",
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
 		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is 20 bytes longer
+		p.vxlan4, p.vxlan6 = "flannel.1", "flannel-v6.1"
 		p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
 	}
 	return p
@@ -54,11 +56,20 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	})
 }
 
+// flannelArguments returns flanneld's flags, which select the node's first address (LookupExtIface in pkg/ipmatch). A
+// second address comes from an annotation; see kubenode.FlannelAddress.
 func flannelArguments(c *cluster.Cluster) []string {
-	arguments := []string{"--kube-subnet-mgr", "--iface=$(HOST_IP)"}
-	if ranges := c.Network.PodRanges; len(ranges) == 2 && strings.Contains(ranges[0], ":") {
-		// In a dual-stack cluster, --iface applies only to IPv4 (LookupExtIface in pkg/ipmatch).
+	arguments := []string{"--kube-subnet-mgr"}
+	switch v4, v6 := families(c.Network); {
+	case v4 && v6 && strings.Contains(c.Network.PodRanges[0], ":"):
+		// With --iface, flanneld would take the interface's first IPv4 address, and host-gw would exit if the
+		// annotation names a different one.
 		arguments = append(arguments, "--public-ipv6=$(HOST_IP)")
+	case !v4 && c.Network.Flannel.Backend == v1alpha1.HostGW:
+		// host-gw exits unless --public-ip equals --iface, even without IPv4 (New in pkg/backend/hostgw).
+		arguments = append(arguments, "--iface=$(HOST_IP)", "--public-ip=$(HOST_IP)")
+	default:
+		arguments = append(arguments, "--iface=$(HOST_IP)")
 	}
 	if *c.Network.Masquerade {
 		arguments = append(arguments, "--ip-masq")
@@ -123,16 +134,18 @@ func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
 
 // flannelFiles returns flannel's CNI configuration and its runtime directory. The flannel CNI plugin reads
 // /run/flannel/subnet.env, which flanneld writes, and delegates to the bridge plugin. ipMasq is false so that only
-// flanneld masquerades: by default the bridge plugin would masquerade whenever flanneld does not. The MTU is the one
-// that flanneld detects, unless the cluster file sets it. A re-registered node gets a new Pod CIDR, so its bridge needs
-// a new address (forceAddress).
+// flanneld masquerades: by default the bridge plugin would masquerade whenever flanneld does not. A re-registered node
+// gets a new Pod CIDR, so its bridge needs a new address (forceAddress).
+//
+// The MTU is the one that flanneld detects, unless the cluster file sets it or VXLAN runs over IPv6. flanneld always
+// subtracts the overhead of IPv4, which is 20 bytes too little for IPv6.
 //
 // With CNI 1.1.0 the runtime calls STATUS, so a node is not Ready until flanneld has a subnet. The plugins in all
 // bundles support STATUS. Older runtimes, which ignore cniVersions, use 1.0.0.
-func flannelFiles(in component.Context, _ v1alpha1.Host) []resource.Resource {
+func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	mtu := ""
-	if n := in.Cluster.Network; n.MTU > 0 {
-		mtu = fmt.Sprintf(",\n        \"mtu\": %d", n.MTU)
+	if size := podMTU(in, h); size > 0 && (in.Cluster.Network.MTU > 0 || PodOverhead(in.Cluster) > overhead) {
+		mtu = fmt.Sprintf(",\n        \"mtu\": %d", size)
 	}
 	directory := files.Directory{Path: "/run/flannel", Purge: true}
 	return []resource.Resource{directory, files.NewFile(configurations+flannelConflist, `{

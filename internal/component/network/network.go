@@ -55,6 +55,8 @@ type plugin struct {
 	files func(in component.Context, h v1alpha1.Host) []resource.Resource
 	// syncPodCIDR returns a resource that gives the plugin on a node its current Pod CIDR. It may be nil.
 	syncPodCIDR func(in component.Context, h v1alpha1.Host) resource.Resource
+	// nodeSteps returns the plugin's own steps on the nodes. It may be nil.
+	nodeSteps func(in component.Context) []plan.Step
 	// needsNodeObject is true if the files depend on the Node object.
 	needsNodeObject bool
 	// ownAddresses is true if the plugin has its own IPAM and ignores the node's Pod CIDR.
@@ -63,6 +65,8 @@ type plugin struct {
 	rollouts func(*cluster.Cluster, kubeapi.API) []workload.Rollout
 	// overhead4 and overhead6 are the encapsulation overhead between nodes in bytes, over IPv4 and IPv6.
 	overhead4, overhead6 int
+	// vxlan4 and vxlan6 are the names of its VXLAN interfaces for IPv4 and IPv6, if it uses VXLAN.
+	vxlan4, vxlan6 string
 	// hint is troubleshooting advice for when Pods on different nodes cannot reach each other.
 	hint string
 	// ports are the plugin's ports on each node.
@@ -87,6 +91,21 @@ func pluginOf(c *cluster.Cluster) plugin {
 
 // Hint returns troubleshooting advice for when Pods on different nodes cannot reach each other.
 func Hint(c *cluster.Cluster) string { return pluginOf(c).hint }
+
+// OffloadHint returns advice for when packets to a Pod address are lost between hosts, one of which is a VMware virtual
+// machine. Some drivers for its vmxnet3 adapter send VXLAN packets with wrong checksums. It returns "" for other hosts,
+// and for a Pod network without VXLAN.
+func OffloadHint(c *cluster.Cluster, to netip.Addr, hosts ...facts.Host) string {
+	link := pluginOf(c).vxlan4
+	if to.Is6() {
+		link = pluginOf(c).vxlan6
+	}
+	if link == "" || !slices.ContainsFunc(hosts, func(f facts.Host) bool { return f.Virtualization == "vmware" }) {
+		return ""
+	}
+	return `On VMware, checksum offload can corrupt VXLAN packets: try "ethtool -K ` + link +
+		` tx-checksum-ip-generic off" on both nodes`
+}
 
 // Overhead returns the encapsulation overhead, in bytes, of Pod traffic sent to a node address.
 func Overhead(c *cluster.Cluster, to netip.Addr) int {
@@ -130,6 +149,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if in.Hosts[h.Name].Kubernetes.Joined && (!p.ownAddresses || in.Restored != nil) {
 			steps = append(steps, addresses(in, p, h))
 		}
+		problems = append(problems, ipv6Findings(in, h)...)
+	}
+	if p.nodeSteps != nil {
+		steps = append(steps, p.nodeSteps(in)...)
 	}
 	if p.problems != nil {
 		problems = append(problems, p.problems(in)...)

@@ -29,6 +29,8 @@ hosts:
 
 const both = "podRanges: [10.244.0.0/16, \"fd00:1::/56\"], serviceRanges: [10.96.0.0/16, \"fd00:2::/112\"]"
 
+const onlyIPv6 = `podRanges: ["fd00:1::/56"], serviceRanges: ["fd00:2::/112"]`
+
 // input returns the context for the test cluster, with more appended to its cluster file. Only w2 is unreachable.
 func input(t *testing.T, more string) component.Context {
 	t.Helper()
@@ -48,11 +50,15 @@ func input(t *testing.T, more string) component.Context {
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 	for _, h := range spec.Hosts {
+		var addresses []netip.Prefix
+		for _, text := range h.InternalAddresses {
+			a := netip.MustParseAddr(text)
+			addresses = append(addresses, netip.PrefixFrom(a, a.BitLen()-8))
+		}
 		if h.Name != "w2" {
 			in.Hosts[h.Name] = facts.Host{
 				Interfaces: []facts.Interface{{Name: "lo", MTU: 65536},
-					{Name: "eth0", MTU: 1450, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(h.Address),
-						24)}}},
+					{Name: "eth0", MTU: 1450, Addresses: addresses}},
 				Kubernetes: facts.Kubernetes{Joined: h.Name == "cp1"},
 			}
 		}
@@ -68,6 +74,7 @@ func TestSteps(t *testing.T) {
 		{"both-families", "network: {" + both + ", mtu: 1400, flannel: {port: 4789, directRouting: true}}\n"},
 		{"ipv6-first",
 			"network: {podRanges: [\"fd00:1::/56\", 10.244.0.0/16], serviceRanges: [\"fd00:2::/112\", 10.96.0.0/16]}\n"},
+		{"ipv6-host-gw", "network: {" + onlyIPv6 + ", flannel: {backend: host-gw}}\n"},
 		{"none", "network: {plugin: none}\n"},
 		{"routed", "network: {plugin: routed}\n"},
 		{"routed-masquerade", "network: {" + both +

@@ -395,7 +395,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 				"receives no ICMP message about this, so large responses will hang", sends, strings.Join(short, ", ")),
 			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
 				"interfaces to %d and set network.mtu: %d in the cluster file", worst.Carries,
-				worst.Carries-network.Overhead(v.cluster, worst.To)))
+				worst.Carries-network.PodOverhead(v.cluster)))
 	case len(unknown) > 0:
 		return notChecked(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:

@@ -23,7 +23,7 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		if mtu == 0 {
 			continue
 		}
-		fits := mtu - network.Overhead(c, a)
+		fits := mtu - network.PodOverhead(c)
 		if most = max(most, fits); least == 0 || fits < least {
 			name, _, _ := hosts[h.Name].InterfaceOf(a)
 			least, smallest = fits, plan.Finding{Host: h.Name,

@@ -12,6 +12,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -28,10 +29,9 @@ type FlannelSubnet struct {
 }
 
 const (
-	// flannelFile is written by flanneld after it has announced its subnet.
-	flannelFile = "/run/flannel/subnet.env"
+	flannelFile = facts.FlannelSubnetFile
 	// flannelAnnotation marks the nodes that flanneld has announced.
-	flannelAnnotation = "flannel.alpha.coreos.com/kube-subnet-manager"
+	flannelAnnotation = flannelPrefix + "kube-subnet-manager"
 	// flannelNamespace is the namespace of flannel's Pods.
 	flannelNamespace = "kube-flannel"
 )
@@ -138,15 +138,22 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	}}
 }
 
-// Apply stops flannel's containers on the host, which the kubelet restarts immediately, and waits until flanneld has
-// announced the Pod CIDR.
-func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+// restartFlannel stops flannel's containers on the host, which the kubelet restarts immediately.
+func restartFlannel(ctx context.Context, env *resource.Env) error {
 	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
 	if err == nil {
 		err = resource.StopContainers(ctx, env, pods, resource.StopTime)
 	}
 	if err != nil {
 		return resource.TransientError{Err: fmt.Errorf("restarting flannel: %w", err)}
+	}
+	return nil
+}
+
+// Apply restarts flanneld, and waits until it has announced the Pod CIDR.
+func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	if err := restartFlannel(ctx, env); err != nil {
+		return err
 	}
 	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		o, err := f.Observe(ctx, env)
