@@ -12,6 +12,7 @@ func corefile(in component.Context) (string, []plan.Finding) {
 		return string(in.Cluster.Corefile), nil
 	}
 	servers, problems := upstream(in)
+	problems = append(problems, checkUpstreamFamily(in, servers)...)
 	forward, loop := "", ""
 	if servers != "" {
 		forward = `    forward . ` + servers + ` {

@@ -125,3 +125,22 @@ func TestWorkersDoNotOutvoteControlPlanes(t *testing.T) {
 		t.Errorf("CoreDNS forwards to %q, want the control plane's server", got)
 	}
 }
+
+func TestIPv6PodsNeedAnIPv6Upstream(t *testing.T) {
+	for _, c := range []struct {
+		pods    string
+		servers []string
+		warns   bool
+	}{
+		{"fd00:1::/56", []string{"10.0.0.2"}, true},
+		{"fd00:1::/56", []string{"10.0.0.2", "fe80::1%eth0"}, true},
+		{"fd00:1::/56", []string{"10.0.0.2", "fd00::2"}, false},
+		{"10.244.0.0/16", []string{"10.0.0.2"}, false},
+	} {
+		in := input(t, "", map[string][]string{"w1": c.servers})
+		in.Cluster.Network.PodRanges = []string{c.pods}
+		if _, got := corefile(in); (len(got) > 0) != c.warns {
+			t.Errorf("%+v: got findings %v", c, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -11,6 +12,9 @@ import (
 
 // maxUpstreams is the maximum number of servers that the forward plugin accepts.
 const maxUpstreams = 15
+
+// inherited is the file that lists the name servers of the node inside a CoreDNS Pod.
+const inherited = "/etc/resolv.conf"
 
 // upstream returns the argument of the forward plugin, that is, the servers that resolve names outside the cluster.
 // These are the name servers in the cluster file, or else the resolv.conf that the Pod inherits from its node.
@@ -44,7 +48,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		}
 	}
 	if inherits {
-		return "/etc/resolv.conf", nil
+		return inherited, nil
 	}
 	var known map[string]int
 	for _, k := range []class{{true, true}, {true, false}, {false, true}, {false, false}} {
@@ -61,4 +65,32 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		return "", []plan.Finding{none}
 	}
 	return slices.MaxFunc(slices.Sorted(maps.Keys(known)), func(a, b string) int { return known[a] - known[b] }), nil
+}
+
+// checkUpstreamFamily warns if Pods have only IPv6 addresses, and none of the upstream name servers has one.
+func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
+	isIPv4 := func(cidr string) bool { return !strings.Contains(cidr, ":") }
+	if slices.ContainsFunc(in.Cluster.Network.PodRanges, isIPv4) {
+		return nil
+	}
+	servers := strings.Fields(upstream)
+	if upstream == inherited {
+		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // the content of the user's file is unknown
+			return nil
+		}
+		servers = nil
+		for _, h := range in.Reachable(in.Cluster.Nodes()) {
+			servers = append(servers, in.Hosts[h.Name].DNS.Reachable()...)
+		}
+	}
+	mayBeIPv6 := func(server string) bool {
+		a, err := netip.ParseAddr(server)
+		return err != nil || a.Is6()
+	}
+	if len(servers) == 0 || slices.ContainsFunc(servers, mayBeIPv6) {
+		return nil
+	}
+	return []plan.Finding{{Message: "Pods can resolve only cluster-internal names: they have only IPv6 addresses, " +
+		"and the name servers have only IPv4 addresses",
+		Remedy: "List name servers with IPv6 addresses in addons.coreDNS.upstream"}}
 }

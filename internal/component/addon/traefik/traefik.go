@@ -111,9 +111,10 @@ func useHostPorts(content *addons.Content, in component.Context) {
 		args(in.Cluster, hostsService), "privileged", 80, 443
 	published := addon.ServiceAddresses{API: in.API, Namespace: addons.Traefik().Namespace, Name: hostsService}
 	for _, h := range addons.Nodes(in.Cluster) {
-		// The address of an unreachable host may be unknown.
-		if address := cluster.NodeAddress(h); address != "" && len(published.Addresses) < maxPublished {
-			published.Addresses = append(published.Addresses, address)
+		for _, a := range in.Cluster.PodFamilyAddresses(h) { // those of an unreachable host may be unknown
+			if len(published.Addresses) < maxPublished {
+				published.Addresses = append(published.Addresses, a.String())
+			}
 		}
 	}
 	content.After = []resource.Resource{published}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/shared/addons/addonstest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
 )
 
 const (
@@ -49,6 +50,21 @@ func TestPorts(t *testing.T) {
 		in := addonstest.Input(t, addonstest.OneWorker+file)
 		if got := fmt.Sprint(ports(in, in.Cluster.Hosts[0]), ports(in, in.Cluster.Hosts[1])); got != "[] "+want {
 			t.Errorf("%q: the control plane and the worker have %s; want [] %s", file, got, want)
+		}
+	}
+}
+
+func TestPublishedFamilies(t *testing.T) {
+	for pods, want := range map[string][]string{
+		"10.244.0.0/16":             {"10.0.0.21"},
+		"fd00:1::/56":               {"fd00::21"},
+		"10.244.0.0/16 fd00:1::/56": {"10.0.0.21", "fd00::21"},
+	} {
+		in := addonstest.Input(t, addonstest.OneWorker+hostPorts)
+		in.Cluster.Network.PodRanges = strings.Fields(pods)
+		in.Cluster.Hosts[1].InternalAddresses = []string{"10.0.0.21", "fd00::21"}
+		if got := content(in).After[0].(addon.ServiceAddresses).Addresses; !slices.Equal(got, want) {
+			t.Errorf("with Pods in %s, Traefik publishes %v; want %v", pods, got, want)
 		}
 	}
 }
