@@ -94,19 +94,20 @@ func changedInput(e, f plan.Finding) bool {
 		slices.Contains(parts, strings.TrimPrefix(program, "kube-"))
 }
 
-// isPodTraffic reports whether a finding is a failed probe from a Pod.
+// isPodTraffic reports whether a finding is a failed probe from a Pod or to a Pod.
 func isPodTraffic(f plan.Finding) bool {
-	return strings.HasPrefix(f.Message, "Pods on this node cannot ")
+	return strings.HasPrefix(f.Message, "Pods on this node cannot ") || peerOf(f) != ""
 }
 
 // peerOf returns the node whose Pods a finding says are unreachable, or "".
 func peerOf(f plan.Finding) string {
-	rest, found := strings.CutPrefix(f.Message, "Pods on this node cannot reach Pods on ")
-	if !found {
-		return ""
+	for _, source := range []string{"Pods on this node", "the API server's host"} {
+		if rest, found := strings.CutPrefix(f.Message, source+" cannot reach Pods on "); found {
+			peer, _, _ := strings.Cut(rest, " ")
+			return peer
+		}
 	}
-	peer, _, _ := strings.Cut(rest, " ")
-	return peer
+	return ""
 }
 
 // unreachedPeers returns, for each node, the nodes whose Pods it cannot reach.

@@ -42,6 +42,7 @@ func (v *statusData) addNodeStateFindings(f *findingList) {
 			causes.addLeaseFindings(h.Name, leases)
 		}
 	}
+	v.addFlannelRouteFindings(&causes)
 	f.list = slices.Insert(f.list, 0, causes.list...)
 }
 

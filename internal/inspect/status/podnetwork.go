@@ -30,8 +30,9 @@ type podProbes struct {
 	why string
 }
 
-// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
-// probes a sample of the nodes, preferring the nodes named in the last argument.
+// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. Control plane nodes
+// also probe from the host. In a large cluster it probes a sample of the nodes, preferring the control plane nodes and
+// those named in the last argument.
 func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
@@ -46,12 +47,14 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		return ctx.Err()
 	}
 	var nodes []string
+	preferred := map[string]bool{}
 	for _, h := range v.cluster.Nodes() {
 		if v.unreachable(h.Name) == "" {
 			nodes = append(nodes, h.Name)
+			preferred[h.Name] = first[h.Name] || v.runsAPIServer(h.Name)
 		}
 	}
-	v.probes.nodes = sampleNodes(nodes, first, int(v.now.Unix()))
+	v.probes.nodes = sampleNodes(nodes, preferred, int(v.now.Unix()))
 	asked := map[string]bool{}
 	for _, name := range v.probes.nodes {
 		asked[name] = true
@@ -64,6 +67,9 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		report := container.PodReachReport{Restricted: v.probes.targets.Restricted}
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
+		}
+		for _, t := range v.hostTargets(name) {
+			report.HostTargets = append(report.HostTargets, t.Target)
 		}
 		client, err := s.Fleet().Connected(limited, name)
 		var found resource.Found

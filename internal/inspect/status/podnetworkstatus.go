@@ -25,6 +25,10 @@ type PodNetworkStatus struct {
 	Pods ReachStatus `json:"pods"`
 	API  ReachStatus `json:"api"`
 	DNS  ReachStatus `json:"dns"`
+	// ControlPlanes counts the probes from the hosts of control plane nodes to Pods on other nodes.
+	ControlPlanes ReachStatus `json:"controlPlanes,omitzero"`
+	// Families lists the IP families that were probed from Pods, "IPv4" first. It is empty unless IPv6 is among them.
+	Families []string `json:"families,omitempty"`
 	// From holds the result for each node in the sample.
 	From []NodeReachStatus `json:"from"`
 }
@@ -46,6 +50,9 @@ type NodeReachStatus struct {
 	Pod string `json:"pod,omitempty"`
 	// Missed lists the targets that were not reached.
 	Missed []MissedTarget `json:"missed,omitempty"`
+	// HostMissed lists the Pods that a control plane node did not reach from the host's own network. They do not affect
+	// State.
+	HostMissed []MissedTarget `json:"hostMissed,omitempty"`
 
 	system bool // the Pod is in kube-system
 	empty  bool // there is no Pod to probe from
@@ -113,9 +120,9 @@ func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
 	return list
 }
 
-// podTargets returns the targets that the Pods of a node must reach. Each node starts at a different target Pod, so
-// that a small cluster is covered completely.
-func (v *statusData) podTargets(node string) []target {
+// remotePods returns the addresses of a few Pods on other nodes. Each node starts at a different Pod, so that a small
+// cluster is covered completely.
+func (v *statusData) remotePods(node string) []target {
 	var list []target
 	all := v.probes.targets.Pods
 	begin := max(0, slices.IndexFunc(v.cluster.Hosts, func(h v1alpha1.Host) bool { return h.Name == node }))
@@ -131,6 +138,12 @@ func (v *statusData) podTargets(node string) []target {
 			list = append(list, target{measure.Target{At: at}, PodTarget, p.Name, p.Node})
 		}
 	}
+	return list
+}
+
+// podTargets returns the targets that the Pods of a node must reach.
+func (v *statusData) podTargets(node string) []target {
+	list := v.remotePods(node)
 	service := v.cluster.ServiceAddress(1)
 	if len(service) == 0 {
 		return list
@@ -138,22 +151,36 @@ func (v *statusData) podTargets(node string) []target {
 	api := service[0] // default/kubernetes has an address only in the first IP family
 	at := netip.AddrPortFrom(api, apiServicePort)
 	list = append(list, target{measure.Target{At: at}, APITarget, "default/kubernetes", ""})
-	// If Kubewright's CoreDNS is disabled, there is a cluster DNS only if the cluster file gives its address.
-	servers := v.cluster.ClusterDNS()
-	if len(servers) > 0 && (!v.cluster.Addons.CoreDNS.Disabled || len(v.cluster.Kubelet.ClusterDNS) > 0) {
-		if a, err := netip.ParseAddr(servers[0]); err == nil {
-			name := "kubernetes.default.svc." + v.cluster.Network.DNSDomain
-			ask := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
-			list = append(list, target{ask, DNSTarget, name, ""})
+	name := "kubernetes.default.svc." + v.cluster.Network.DNSDomain
+	for i, server := range v.probedNameServers() {
+		a, err := netip.ParseAddr(server)
+		if err != nil {
+			continue
+		}
+		ask := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
+		list = append(list, target{ask, DNSTarget, name, ""})
+		if i == 0 {
 			list = append(list, v.dnsCacheTargets(node, ask)...)
 		}
 	}
 	return list
 }
 
+// probedNameServers returns the first address in kubelet.clusterDNS, or else the address of CoreDNS in each IP family.
+func (v *statusData) probedNameServers() []string {
+	switch own := v.cluster.Kubelet.ClusterDNS; {
+	case len(own) > 0:
+		return own[:1]
+	case v.cluster.Addons.CoreDNS.Disabled:
+		return nil
+	}
+	return v.cluster.ClusterDNS()
+}
+
 // podNetwork summarizes the probe results.
 func (v *statusData) podNetwork() PodNetworkStatus {
 	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.probes.why, From: []NodeReachStatus{}}
+	var ipv4, ipv6 bool
 	for _, name := range v.probes.nodes {
 		n := NodeReachStatus{Node: name, State: Unknown}
 		var found container.PodReachFound
@@ -167,7 +194,16 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 			n.State, n.Pod, n.system = Healthy, found.Namespace+"/"+found.Pod, found.Namespace == "kube-system"
 			v.countReached(&s, &n, found.Reached)
 		}
+		for _, r := range found.Reached {
+			ipv4, ipv6 = ipv4 || r.At.Addr().Is4(), ipv6 || r.At.Addr().Is6()
+		}
+		v.countHostReached(&s, &n, found.HostReached)
 		s.From = append(s.From, n)
+	}
+	if ipv4 && ipv6 {
+		s.Families = []string{"IPv4", "IPv6"}
+	} else if ipv6 {
+		s.Families = []string{"IPv6"}
 	}
 	if s.Asked == 0 && s.Why == "" {
 		s.Why = "no node has a Pod that uses the Pod network"
@@ -217,10 +253,14 @@ func (s PodNetworkStatus) Text() string {
 			parts = append(parts, n+" "+p.what)
 		}
 	}
-	return fmt.Sprintf("tested on %d of %d nodes: %s", s.Asked, s.Nodes, strings.Join(parts, ", "))
+	over := ""
+	if len(s.Families) > 0 {
+		over = " over " + strings.Join(s.Families, " and ")
+	}
+	return fmt.Sprintf("tested on %d of %d nodes%s: %s", s.Asked, s.Nodes, over, strings.Join(parts, ", "))
 }
 
-// addPodNetworkFindings reports the targets that Pods cannot reach.
+// addPodNetworkFindings reports the targets that Pods and control plane hosts cannot reach.
 func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 	for _, n := range s.From {
 		missed := map[TargetKind]bool{}
@@ -229,6 +269,10 @@ func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 		}
 		for _, m := range n.Missed {
 			kind, remedy := v.podNetworkCause(n.Node, m, missed)
+			if kind == plan.KindClusterDNS && v.otherFamilyResolves(n) {
+				remedy = fmt.Sprintf("DNS works in the other IP family, so check this family's firewall rules, and "+
+					"kube-proxy's log (\"kubewright logs %s kube-proxy\")", n.Node)
+			}
 			one := plan.Finding{
 				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
 			}
@@ -240,6 +284,21 @@ func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 			f.list = append(f.list, one)
 		}
 	}
+	v.addHostReachFindings(f, s)
+}
+
+// otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
+func (v *statusData) otherFamilyResolves(n NodeReachStatus) bool {
+	return count(n.Missed, func(m MissedTarget) bool { return m.Kind == DNSTarget }) < len(v.probedNameServers())
+}
+
+// hint returns the network plugin's advice for a Pod that a node cannot reach.
+func (v *statusData) hint(node string, m MissedTarget) string {
+	offload := network.OffloadHint(v.cluster, m.Address.Addr(), v.hosts[node], v.hosts[m.Node])
+	if m.Obstacle != measure.NoAnswer || offload == "" {
+		return network.Hint(v.cluster)
+	}
+	return network.Hint(v.cluster) + ". " + offload
 }
 
 func (m MissedTarget) text() string {
@@ -260,18 +319,25 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 	if off := v.withoutForwarding(node, m); off != "" {
 		return "", "IP forwarding is off on " + off + "; \"kubewright apply\" turns it on"
 	}
+	if lost := v.withoutRoutes(node, m); lost != "" {
+		return "", "flannel's direct routes are missing on " + lost + ". " + restoreRoutes
+	}
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
 		return "", dnsCacheRemedy
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
-		return plan.KindPodRoute, "Check that \"ip route\" on the host lists the Pod CIDR of each node; " +
-			network.Hint(v.cluster)
+		command := "ip route"
+		if m.Address.Addr().Is6() {
+			command = "ip -6 route"
+		}
+		return plan.KindPodRoute, fmt.Sprintf("Check that %q on the host lists the Pod CIDR of each node; %s",
+			command, v.hint(node, m))
 	case m.Kind == PodTarget && m.Obstacle == measure.Rejected:
 		return plan.KindPodFirewall, "Find the firewall rule that rejects Pod traffic, on either host (\"nft list " +
 			"ruleset\") or between them"
 	case m.Kind == PodTarget:
 		return plan.KindPodFirewall, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
-			"cause, and " + network.Hint(v.cluster)
+			"cause, and " + v.hint(node, m)
 	case missed[PodTarget]:
 		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:

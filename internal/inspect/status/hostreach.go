@@ -1,0 +1,84 @@
+package status
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
+)
+
+// runsAPIServer reports whether a node's host runs an API server and has joined the Pod network.
+func (v *statusData) runsAPIServer(node string) bool {
+	return component.HasAPIServer(v.hosts[node]) && v.hosts[node].Kubernetes.Joined
+}
+
+// hostTargets returns the Pods that a node must reach from the host's own network, as its API server does for webhooks.
+// It returns none for a node without an API server, and if a NetworkPolicy may admit only Pods to the targets.
+func (v *statusData) hostTargets(node string) []target {
+	guardsTargets := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
+	if !v.runsAPIServer(node) ||
+		!v.cluster.Network.IgnoresPolicies() && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets) {
+		return nil
+	}
+	return v.remotePods(node)
+}
+
+// countHostReached records the results of the probes from a node's host.
+func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
+	targets := v.hostTargets(n.Node)
+	if len(targets) == 0 || len(found) != len(targets) {
+		return
+	}
+	for i, t := range targets {
+		if r := found[i]; r.Obstacle != "" {
+			n.HostMissed = append(n.HostMissed, MissedTarget{t.kind, t.name, t.node, t.At, r.Obstacle, r.Why})
+		}
+	}
+	s.ControlPlanes.Tried++
+	if len(n.HostMissed) == 0 {
+		s.ControlPlanes.Reached++
+	}
+}
+
+// addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits addresses that Pods cannot
+// reach either, which have their own findings.
+func (v *statusData) addHostReachFindings(f *findingList, s PodNetworkStatus) {
+	reported := map[netip.AddrPort]bool{}
+	for _, n := range s.From {
+		for _, m := range n.Missed {
+			reported[m.Address] = true
+		}
+	}
+	for _, n := range s.From {
+		for _, m := range n.HostMissed {
+			if !reported[m.Address] {
+				f.list = append(f.list, v.hostReachFinding(n.Node, m))
+			}
+		}
+	}
+}
+
+func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding {
+	one := plan.Finding{Severity: plan.SeverityError, Host: node,
+		Message: fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
+			m.Node, m.Name, m.Address, m.Why)}
+	one.Kind, one.Remedy = v.podNetworkCause(node, m, nil)
+	if one.Kind == plan.KindPodFirewall {
+		one.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
+			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
+	}
+	// Calico's own policy types drop packets. Nothing is known about the user's plugin.
+	n := v.cluster.Network
+	if n.Plugin == v1alpha1.NoPlugin || n.UsesCalico() && m.Obstacle == measure.NoAnswer {
+		one.Severity = plan.SeverityWarning
+		one.Message += "; a policy of the network plugin may block this traffic"
+	}
+	return one
+}

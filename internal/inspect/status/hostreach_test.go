@@ -1,0 +1,124 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// editProbe changes the recorded probe results of a node.
+func (w *world) editProbe(t *testing.T, node string, edit func(*container.PodReachFound)) {
+	t.Helper()
+	var found container.PodReachFound
+	id, f := container.PodReachReport{}.ID(), w.probes.found[node]
+	if why := f.Get(id, &found); why != "" {
+		t.Fatal(why)
+	}
+	edit(&found)
+	f.Add(id, found, nil)
+}
+
+func TestHostReach(t *testing.T) {
+	const failed = "the API server's host cannot reach Pods on w2 (kube-system/coredns-b, 10.244.4.2:53)"
+	calico := func(w *world) { w.cluster.Network.Plugin = v1alpha1.Calico }
+	policy := func(w *world) {
+		calico(w)
+		w.probes.targets.Policies = []string{"kube-system/dns"}
+	}
+	vmware := func(w *world) {
+		h := w.hosts["w2"]
+		h.Virtualization = "vmware"
+		w.hosts["w2"] = h
+	}
+	for _, c := range []struct {
+		name     string
+		change   func(*world)
+		obstacle measure.Obstacle // between cp1 and w2
+		fromPods []TargetKind     // what the Pods on w1 miss
+		want     string
+		severity plan.Severity
+	}{
+		{name: "reached"},
+		{"rejected", nil, measure.Rejected, nil, failed, plan.SeverityError},
+		{"lost on VMware", vmware, measure.NoAnswer, nil, "ethtool -K flannel.1", plan.SeverityError},
+		{"Pods fail too", nil, measure.NoAnswer, []TargetKind{PodTarget}, "Pods on this node", plan.SeverityError},
+		{"rejected with Calico", calico, measure.Rejected, nil, failed, plan.SeverityError},
+		{"dropped with Calico", calico, measure.NoAnswer, nil, "a policy", plan.SeverityWarning},
+		{"a NetworkPolicy guards the targets", policy, measure.NoAnswer, nil, "", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t)
+			for name, h := range w.hosts {
+				h.Kubernetes.Joined = true
+				w.hosts[name] = h
+			}
+			if c.change != nil {
+				c.change(w)
+			}
+			if got := w.hostTargets("w1"); len(got) > 0 {
+				t.Errorf("a worker probes %v from its host", got)
+			}
+			w.probeFrom("kube-system", map[string][]TargetKind{"w1": c.fromPods})
+			w.editProbe(t, "cp1", func(found *container.PodReachFound) {
+				for _, to := range w.hostTargets("cp1") {
+					r := measure.Reached{Target: to.Target}
+					if to.node == "w2" {
+						r.Obstacle = c.obstacle
+					}
+					found.HostReached = append(found.HostReached, r)
+				}
+			})
+			var f findingList
+			w.addPodNetworkFindings(&f, w.podNetwork())
+			if c.want == "" && len(f.list) == 0 {
+				return
+			}
+			if len(f.list) != 1 || f.list[0].Severity != c.severity || !strings.Contains(f.list[0].String(), c.want) {
+				t.Errorf("got %+v; want one finding with %q of severity %q", f.list, c.want, c.severity)
+			}
+		})
+	}
+}
+
+func TestDualStackProbe(t *testing.T) {
+	w := newWorld(t)
+	w.cluster.Network.ServiceRanges = []string{"10.96.0.0/16", "fd00:10::/112"}
+	w.probes.targets.Pods = []kubeapi.PodTarget{podOn("coredns-b", "w2", "10.244.4.2:53", "[fd00:1::2]:53")}
+	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil})
+	const text = "tested on 1 of 5 nodes over IPv4 and IPv6: 1 reach other nodes, 1 the API, 1 DNS"
+	if got := w.podNetwork().Text(); got != text {
+		t.Errorf("got %q; want %q", got, text)
+	}
+	w.editProbe(t, "w1", func(found *container.PodReachFound) {
+		last := &found.Reached[len(found.Reached)-1]
+		last.Obstacle, last.Why = measure.NoAnswer, "no response"
+	})
+	w.findsOnly(t, false, "[fd00:10::a]:53): no response. DNS works in the other IP family")
+}
+
+func TestLostDirectRoutes(t *testing.T) {
+	w := newWorld(t)
+	for name, direct := range map[string]int{"cp1": 0, "w1": 2, "w2": 2} {
+		h := w.hosts[name]
+		h.Kubernetes.Flannel = true
+		var found resource.Found
+		found.Add(kubenode.FlannelRoutesReport{}.ID(), kubenode.RouteCounts{{Direct: direct}}, nil)
+		w.hosts[name], w.found[name] = h, found
+	}
+	var f findingList
+	w.addNodeStateFindings(&f)
+	if len(f.list) != 1 || f.list[0].Host != "cp1" || f.list[0].Kind != plan.KindPodRoute {
+		t.Errorf("got %+v; want a finding for cp1", f.list)
+	}
+	_, remedy := w.podNetworkCause("w1", MissedTarget{Kind: PodTarget, Node: "cp1"}, nil)
+	if !strings.Contains(remedy, "missing on cp1") {
+		t.Errorf("the remedy for a failed probe is %q", remedy)
+	}
+}
