@@ -46,6 +46,13 @@ type Host struct {
 	// LoadModules reports whether kernel modules can be loaded (CAP_SYS_MODULE is in the bounding set, and the modules
 	// are installed).
 	LoadModules bool `json:"loadModules"`
+	// MissingModules lists the modules among NftCompat and IPSet that the kernel lacks. It is empty unless LoadModules
+	// is true, because a container cannot tell.
+	MissingModules []string `json:"missingModules,omitempty"`
+	// FIPS reports whether the kernel is in FIPS mode.
+	FIPS bool `json:"fips,omitempty"`
+	// Services describes NetworkManager and fapolicyd.
+	Services Services `json:"services,omitzero"`
 	// Firewall is the firewall that is running or starts at boot: "firewalld", "ufw" or empty.
 	Firewall string `json:"firewall,omitempty"`
 	// OtherFirewalls lists running or enabled firewall units in which Kubewright cannot open ports, such as

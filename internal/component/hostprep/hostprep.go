@@ -47,6 +47,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			sysctlConf(in.Cluster, h, f),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
 			security(in, h, f),
+			networkManager(in.Cluster, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
 			journal(in.Cluster.HostPreparation),
 		} {

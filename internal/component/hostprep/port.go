@@ -38,6 +38,12 @@ func podRanges(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return c.Network.PodRanges
 }
 
+// tunnelsAll reports whether all traffic from other hosts to Pods is known to arrive through a tunnel. Its source is
+// then in a Pod CIDR, which firewalld trusts.
+func tunnelsAll(n v1alpha1.Network) bool {
+	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN && !n.Flannel.DirectRouting
+}
+
 // firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
@@ -61,6 +67,10 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 			// another interface.
 			rules.Interface, rules.Sources = name, nil
 			list = append(list, rules)
+		}
+		if f.Firewall == "firewalld" && in.Cluster.IsNode(h) && !tunnelsAll(in.Cluster.Network) {
+			// This comes after the ports, which are permanent by then and survive a reload.
+			list = append(list, kernel.FirewalldForwarding(in.Cluster.Network.PodRanges)...)
 		}
 	}
 	// If a unit loads iptables rules, a DROP policy may be intentional.

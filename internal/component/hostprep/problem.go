@@ -48,6 +48,8 @@ func problems(in component.Context) []plan.Finding {
 		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
 			checkSize(h, f), checkSELinux(in, h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
+			checkNetfilter(in.Cluster, h, f), checkCloudSetup(in.Cluster, h, f),
+			checkFapolicyd(in.Cluster, h, f), checkFIPS(f),
 			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
 			checkFamilies(in.Cluster, h, f), checkAcceptRA(in.Cluster, h, f), checkPrivacyAddresses(in.Cluster, h, f),
 			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {

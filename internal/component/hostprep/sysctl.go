@@ -178,7 +178,7 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 	boot := kernel.SysctlFile{Path: facts.SysctlFilePath, Header: header("hostPreparation.sysctls")}
 	var now []resource.Resource
 	for _, q := range wanted(c, h, f) {
-		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmless,
+		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmlessOn(c, h),
 			Module: q.module})
 		boot.Parameters = append(boot.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value, AtLeast: q.limit,
 			Optional: q.harmless != "", Why: q.why})

@@ -73,6 +73,10 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
+	if f.LoadModules {
+		f.MissingModules = g.missingModules()
+	}
+	f.FIPS = g.text("/proc/sys/crypto/fips_enabled") == "1"
 	f.KernelConfig = g.kernelConfig(f.Firewall)
 	if f.SELinux = g.selinux(); f.SELinux != "" {
 		f.ContainerPolicy = g.containerPolicy()
@@ -238,7 +242,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 		number = number[:end]
 	}
 	f.Systemd, _ = strconv.Atoi(number)
-	names := slices.Concat(clocks, carriers, []string{resolver, networkd, firewalld}, otherFirewalls)
+	names := slices.Concat(clocks, carriers, []string{resolver, networkd, firewalld}, otherFirewalls, serviceUnits)
 	found, err := g.env.Systemd.Units(g.ctx, names...)
 	g.recordError(err)
 	units := map[string]resource.UnitState{}
@@ -249,6 +253,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	f.Networkd = len(active([]string{networkd}, units)) > 0
 	f.Clocks = active(clocks, units)
 	f.Carries = active(carriers, units)
+	f.Services = g.services(units)
 	f.Docker = g.docker(units[facts.DockerUnit])
 	// A firewall counts even while it is stopped: traffic that passes now would be blocked when it starts again.
 	switch {

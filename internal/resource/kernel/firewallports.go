@@ -66,7 +66,7 @@ type rule struct {
 }
 
 // ufw needs separate rules for forwarded traffic, and drops Pod traffic without them. firewalld forwards all traffic
-// from its "trusted" zone.
+// from its "trusted" zone, and FirewalldForwarding covers the other direction.
 const (
 	forwardedFrom = "forwarded-from"
 	forwardedTo   = "forwarded-to"

@@ -39,8 +39,19 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	case state == resource.ModuleAvailable:
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	return observeUnsupported(env, resource.Absent, why, m.Optional,
-		"install the modules for the running kernel, or boot a kernel that has this module"), nil
+	return observeUnsupported(env, resource.Absent, why, m.Optional, moduleRemedy(env)), nil
+}
+
+// InstallExtraModules is the command that installs the netfilter modules which cloud images of RHEL 10 omit. Without
+// the version, dnf may install the modules of a newer kernel only.
+const InstallExtraModules = "dnf install kernel-modules-extra-$(uname -r)"
+
+// moduleRemedy returns the remedy for a missing module.
+func moduleRemedy(env *resource.Env) string {
+	if _, err := env.Files.Stat("/usr/bin/dnf"); err == nil {
+		return "run \"" + InstallExtraModules + "\", or boot a kernel that has this module"
+	}
+	return "install the modules for the running kernel, or boot a kernel that has this module"
 }
 
 // Diff reports that the module will be loaded, if it is not.

@@ -136,6 +136,9 @@ func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
 			return resource.Observed{State: resource.Absent}, nil
 		}
 		why += fmt.Sprintf(" (module %s is %s)", s.Module, state)
+		if state == resource.ModuleMissing {
+			remedy = moduleRemedy(env)
+		}
 	}
 	return observeUnsupported(env, resource.Absent, why, s.Optional, remedy), nil
 }

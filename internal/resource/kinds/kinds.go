@@ -66,7 +66,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, mount.Required{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
-	kernel.ProxyARP{}, kernel.SELinuxLabels{},
+	kernel.ProxyARP{}, kernel.SELinuxLabels{}, kernel.FirewalldPolicy{}, kernel.NetworkManagerReloaded{},
 	ospackage.Packages{}, containerd.Images{}, crio.Images{}, docker.Images{}, collected.Images{},
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},

@@ -1,0 +1,122 @@
+package hostprep
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+const standalone = "controlPlane: {standalone: true}\n"
+
+func TestFirewalldPolicyOnlyWithoutATunnel(t *testing.T) {
+	const hostGW = "network: {flannel: {backend: host-gw}}\n"
+	for more, want := range map[string]bool{
+		"":     false,
+		hostGW: true,
+		"network: {flannel: {directRouting: true}}\n":   true,
+		"network: {plugin: routed}\n":                   true,
+		"network: {plugin: calico}\n":                   true,
+		hostGW + standalone:                             false,
+		hostGW + "hostPreparation: {firewall: leave}\n": false,
+	} {
+		c := load(t, more)
+		list := security(component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11"))
+		if got := slices.ContainsFunc(list, func(r resource.Resource) bool {
+			return r.ID() == kernel.FirewalldPolicy{}.ID()
+		}); got != want {
+			t.Errorf("%q: policy=%t, want %t", more, got, want)
+		}
+	}
+}
+
+func TestUnmanagedDevices(t *testing.T) {
+	for more, want := range map[string]string{
+		"":                            "interface-name:cni0;interface-name:flannel*\n",
+		"network: {plugin: routed}\n": "interface-name:cni0\n",
+		"network: {plugin: calico}\n": "interface-name:cali*;interface-name:tunl*;interface-name:vxlan*.calico\n",
+		"network: {plugin: none}\n":   "",
+		standalone:                    "",
+	} {
+		c, got := load(t, more), ""
+		list := networkManager(c, c.Hosts[0], facts.Host{Services: facts.Services{NetworkManager: true}})
+		if len(list) > 0 {
+			_, got, _ = strings.Cut(string(list[0].(files.File).Content), "[keyfile]\nunmanaged-devices+=")
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", more, got, want)
+		}
+	}
+}
+
+func TestMissingNetfilterModules(t *testing.T) {
+	for _, c := range []struct {
+		more, cluster string
+		want          []string
+	}{
+		{"", "", []string{"warning: nft_compat is missing, so host ports"}},
+		{standalone, "", nil},
+		{"kubeProxy: {mode: iptables}\n", "", []string{"wrong: nft_compat is missing, so kube-proxy and host ports"}},
+		{"kubeProxy: {mode: iptables}\n", "joined",
+			[]string{"warning: nft_compat is missing, so kube-proxy and host ports"}},
+		{"network: {plugin: calico}\nkubeProxy: {mode: nftables}\n", "",
+			[]string{"wrong: nft_compat is missing, so Calico and host ports", "wrong: ip_set is missing, so Calico"}},
+	} {
+		model, f := load(t, c.more), rocky("10.0.0.11")
+		f.MissingModules, f.Identity.Cluster = []string{facts.NftCompat, facts.IPSet}, c.cluster
+		var got []string
+		for _, p := range checkNetfilter(model, model.Hosts[0], f) {
+			message := strings.NewReplacer("the kernel module ", "", " cannot work", "").Replace(p.Message)
+			got = append(got, string(p.Judged().Severity)+": "+message)
+			if !strings.Contains(p.Remedy, "kernel-modules-extra-$(uname -r)") {
+				t.Errorf("the remedy is %q", p.Remedy)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%q: got %q, want %q", c.more, got, c.want)
+		}
+	}
+}
+
+func TestOnlyNodesRequireBridgeParameters(t *testing.T) {
+	const name = "net.bridge.bridge-nf-call-iptables"
+	for more, want := range map[string]bool{
+		"": true, standalone: false,
+		standalone + "hostPreparation: {sysctls: {" + name + ": \"1\"}}\n": true,
+	} {
+		c := load(t, more)
+		if got := slices.Contains(sysctls(c, c.Hosts[0], facts.Host{}),
+			resource.Resource(kernel.Sysctl{Name: name, Value: "1", Module: "br_netfilter"})); got != want {
+			t.Errorf("%q: required=%t, want %t", more, got, want)
+		}
+	}
+}
+
+func TestFapolicydAndFIPS(t *testing.T) {
+	c := load(t, "runtime: {root: /data/containerd}\n")
+	f := facts.Host{FIPS: true, Services: facts.Services{Fapolicyd: facts.Fapolicyd{Enforcing: true,
+		Objects: []string{"/opt/", "/usr/local/bin/", "/var/lib/kube", "/run/containerd/x/"}}}}
+	want := []string{"allow perm=any all : dir=/data/containerd/", "allow perm=any all : dir=/run/containerd/",
+		"allow perm=any dir=/opt/kubewright/ : all"}
+	if got := missingFapolicydRules(c, c.Hosts[0], f.Services.Fapolicyd); !slices.Equal(got, want) {
+		t.Errorf("the missing rules are %q, want %q", got, want)
+	}
+	for id, want := range map[string][]plan.Severity{
+		"": {plan.SeverityError, plan.SeverityWarning}, "joined": {plan.SeverityWarning, ""},
+	} {
+		f.Identity.Cluster = id
+		var got []plan.Severity
+		for _, p := range slices.Concat(checkFapolicyd(c, c.Hosts[0], f), checkFIPS(f)) {
+			got = append(got, p.Judged().Severity)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("cluster %q: the severities are %q, want %q", id, got, want)
+		}
+	}
+}
