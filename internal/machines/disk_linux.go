@@ -189,6 +189,9 @@ func (s *Set) install(m machine, n network) error {
 			}
 		}
 	}
+	if err := configureNetworkManager(rootMount); err != nil {
+		return err
+	}
 	if err := syncFS(diskMount); err != nil {
 		return err
 	}
