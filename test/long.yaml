@@ -225,6 +225,9 @@ tests:
   - name: TestDistributions
     needs: [bundles]
     covers: [hosts, endpoint, bundle, test/e2e/distributions_test.go]
+  - name: TestHostServices
+    needs: [bundles]
+    covers: [hosts, endpoint, internal/component/network, test/e2e/hostservices_test.go]
   - name: TestPackagesBecomeImages
     needs: [bundles]
     covers: [hosts, endpoint, bundle, test/e2e/distributions_test.go]
