@@ -128,6 +128,11 @@ func (c ipCluster) checkStatusAndPlan(t *testing.T) {
 	if n := s.PodNetwork; !s.Healthy || n.Pods.Reached == 0 || n.API.Reached < 2 || n.DNS.Reached < 2 {
 		t.Errorf("status reports healthy=%t and the Pod network %+v", s.Healthy, n)
 	}
+	for _, f := range c.families {
+		if !slices.Contains(s.PodNetwork.Families, f.name) {
+			t.Errorf("status probed %q, but not %s", s.PodNetwork.Families, f.name)
+		}
+	}
 	for _, m := range ipClusterNodes {
 		got := c.awaitAddresses(t, "node "+m, `.status.addresses[?(@.type=="InternalIP")].address`)
 		if !slices.Equal(got, c.internal[m]) {
