@@ -109,9 +109,8 @@ func TestIPv6First(t *testing.T) {
 	c := newIPCluster(t, "ipv6first", 3, ipv6, ipv4)
 	apply := func(t *testing.T, encapsulation string) {
 		t.Helper()
-		// With localhostNodePorts, kube-proxy sets net.ipv4.conf.all.route_localnet, which a reset does not restore.
 		c.applyFile(t, c.clusterFile(t, "plugin: calico, calico: {encapsulation: "+encapsulation+"}", balancedRoles...)+
-			c.endpoint()+"kubeProxy: {mode: iptables, config: {iptables: {localhostNodePorts: false}}}\n")
+			c.endpoint()+"kubeProxy: {mode: iptables}\n")
 	}
 	before := c.snapshots(t)
 	if !c.create(t, func(t *testing.T) { apply(t, "vxlan") }) {

@@ -46,7 +46,19 @@ func (n PodNetwork) Observe(_ context.Context, env *resource.Env) (resource.Obse
 			o.State, o.Values[l] = resource.Present, "yes"
 		}
 	}
+	if routesLocalnet(env) {
+		o.Values[routeLocalnet] = "1"
+	}
 	return o, nil
+}
+
+// routeLocalnet lets other hosts reach this one's loopback addresses. In iptables mode, kube-proxy turns it on, and
+// adds a rule to the chain KUBE-FIREWALL that drops such packets.
+const routeLocalnet = "net.ipv4.conf.all.route_localnet"
+
+func routesLocalnet(env *resource.Env) bool {
+	value, err := env.Kernel.Sysctl(routeLocalnet)
+	return err == nil && strings.TrimSpace(value) == "1"
 }
 
 // Diff reports no changes.
@@ -65,6 +77,12 @@ func (n PodNetwork) Undo(ctx context.Context, env *resource.Env, previous resour
 func (n PodNetwork) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Present {
 		return nil
+	}
+	// This comes first, so that services on loopback are never exposed.
+	if slices.Contains(n.Chains, "KUBE-") && previous.Values[routeLocalnet] == "" && routesLocalnet(env) {
+		if err := env.Kernel.SetSysctl(routeLocalnet, "0"); err != nil {
+			return fmt.Errorf("turning %s off: %w", routeLocalnet, err)
+		}
 	}
 	if len(n.Cleanup) > 0 {
 		// A failure is only reported, because the command also fails when there is nothing to clean up.

@@ -131,3 +131,23 @@ func TestPodNetworkThatIsNotKnownToGo(t *testing.T) {
 		t.Errorf("got error %v", err)
 	}
 }
+
+func TestLoopbackIsClosedAgain(t *testing.T) {
+	const name = "net.ipv4.conf.all.route_localnet"
+	for _, before := range []string{"0", "1"} {
+		m := hosttest.New("m", nil)
+		env := m.Env(nil)
+		m.DeclareSysctl(name, before, "")
+		previous, err := podNetwork.Observe(t.Context(), env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.SetSysctl(name, "1") // as kube-proxy does
+		if err := podNetwork.Undo(t.Context(), env, previous); err != nil {
+			t.Fatal(err)
+		}
+		if after, err := env.Kernel.Sysctl(name); err != nil || after != before {
+			t.Errorf("%s is %q after a reset, want %q (%v)", name, after, before, err)
+		}
+	}
+}
