@@ -139,6 +139,12 @@ tests:
     covers: [internal/machines, test/e2e/machines_test.go]
   - name: TestNothingLeaves
     covers: [internal/machines, test/e2e/isolation_test.go]
+  - name: TestNothingLeavesIPv6
+    covers: [internal/machines, test/e2e/isolation_test.go, test/e2e/machinesipv6_test.go]
+  - name: TestMachinesIPv6
+    covers: [internal/machines, test/e2e/machinesipv6_test.go, test/e2e/routeradverts_test.go]
+  - name: TestMachinesDualStack
+    covers: [internal/machines, test/e2e/machinesipv6_test.go, test/e2e/routeradverts_test.go]
   - name: TestTwoSets
     covers: [internal/machines, test/e2e/machines_test.go]
   - name: TestDiskIsFull

@@ -53,7 +53,8 @@ table ip6 sources {
 // setUpGatewayIPv6 configures the current network namespace as the set's IPv6 router.
 func setUpGatewayIPv6(n subnet) error {
 	linkLocal := netip.MustParsePrefix(gatewayLinkLocal)
-	if _, err := addIPv6(switchName, linkLocal, netip.PrefixFrom(n.gatewayIPv6(), n.machinesIPv6().Bits())); err != nil {
+	gateway := netip.PrefixFrom(n.gatewayIPv6(), n.machinesIPv6().Bits())
+	if _, err := addIPv6(switchName, linkLocal, gateway); err != nil {
 		return err
 	}
 	wire, err := addIPv6(wireName, linkLocal)

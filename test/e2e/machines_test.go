@@ -614,12 +614,19 @@ func TestDiskIsFull(t *testing.T) {
 
 // TestTwoSets checks that two sets on one computer are independent.
 func TestTwoSets(t *testing.T) {
+	for _, family := range []string{"ipv4", "ipv6"} {
+		t.Run(family, func(t *testing.T) { testTwoSets(t, family) })
+	}
+}
+
+func testTwoSets(t *testing.T, family string) {
 	before := traces(t)
 	a, b := newFixture(t, "a"), newFixture(t, "b")
 	done := make(chan output, 2)
 	for _, f := range []fixture{a, b} {
 		go func() {
-			done <- run(t, kubewright, "machines", "--set", f.Name(), "up", "--count", "2", "--memory", "1G")
+			done <- run(t, kubewright, "machines", "--set", f.Name(), "up", "--count", "2", "--memory", "1G",
+				"--ip-family", family)
 		}()
 	}
 	for range 2 {

@@ -14,6 +14,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/machines"
 )
 
 const (
@@ -70,13 +72,18 @@ systemctl --quiet disable --now systemd-networkd.socket systemd-networkd.service
 systemctl --quiet mask systemd-networkd.socket systemd-networkd.service
 systemctl --quiet enable --now static-network.service
 sysctl -q -w net.ipv6.conf.eth0.accept_ra=1`)
-	wait(t, "a default route from router advertisements", func(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(t.Context(), routerLifetime)
+	defer cancel()
+	err := machines.Wait(ctx, "a default route from router advertisements", func(ctx context.Context) error {
 		r, err := f.Run(ctx, machine, "ip -6 route show default")
 		if err == nil && !strings.Contains(r.Stdout, "proto ra") {
 			err = fmt.Errorf("the default routes of %s are: %s%s", machine, r.Stdout, r.Stderr)
 		}
 		return err
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	f.on(t, machine, "ip -6 route delete default proto static")
 }
 
