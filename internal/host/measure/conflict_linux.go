@@ -15,21 +15,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conflicts sends ARP probes (RFC 5227) for this machine's addresses and waits for replies for the given time. It skips
-// IPv6 addresses, for which the kernel detects duplicates itself, and addresses outside this machine's networks.
+// Conflicts sends ARP probes (RFC 5227) or neighbor solicitations for addresses that this machine has or will have, and
+// waits for replies for the given time. It skips addresses outside this machine's networks, and assigned IPv6
+// addresses, for which the kernel detects duplicates itself. keepalived disables that detection for a virtual IP.
 func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
 	cards := localMACs()
 	for _, a := range own {
-		if !a.Is4() {
-			continue
+		find := findARPLink
+		if a.Is6() {
+			find = findNDPLink
 		}
-		link, err := findARPLink(a)
+		link, err := find(a)
 		if link == nil && err == nil {
 			continue
 		}
 		c := Conflict{Address: a}
-		if err == nil {
+		switch {
+		case err != nil:
+		case a.Is6():
+			c.Hardware, err = probeIPv6Address(ctx, link, a, wait)
+		default:
 			c.Hardware, err = probeAddress(ctx, link, cards, a, wait)
 		}
 		if err != nil {
