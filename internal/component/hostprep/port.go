@@ -60,6 +60,8 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 	case p.Firewall == v1alpha1.Open && f.Firewall != "":
 		rules := kernel.FirewallPorts{Tool: f.Firewall, Sources: podRanges(in.Cluster, h)}
 		rules.Ports, rules.Protocols = openPorts(in, h)
+		vip, _ := netip.ParseAddr(in.Cluster.Endpoint.Address)
+		rules.VRRPOverIPv6 = in.Cluster.HoldsVIP(h) && vip.Unmap().Is6()
 		list = append(list, rules)
 		address, _ := netip.ParseAddr(cluster.NodeAddress(h))
 		if name, _, found := f.InterfaceOf(address); found && f.Firewall == "firewalld" {

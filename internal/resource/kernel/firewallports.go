@@ -25,6 +25,8 @@ type FirewallPorts struct {
 	Ports []string `json:"ports,omitempty"`
 	// Protocols lists the protocols without ports to allow from all sources: "vrrp".
 	Protocols []string `json:"protocols,omitempty"`
+	// VRRPOverIPv6 is set if the virtual IP is an IPv6 address. Only ufw before 0.36.2 distinguishes the families.
+	VRRPOverIPv6 bool `json:"vrrpOverIPv6,omitempty"`
 	// Sources lists addresses or CIDRs that may reach all ports. Traffic that the machine forwards from or to them is
 	// allowed too.
 	Sources []string `json:"sources,omitempty"`
@@ -232,7 +234,7 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.ufwState(added)
 		if r.what == "vrrp" && o.Value(r.key()) == firewallClosed {
-			if err := r.observeVRRP(ctx, env, &o); err != nil {
+			if err := r.observeVRRP(ctx, env, &o, f.VRRPOverIPv6); err != nil {
 				return resource.Observed{}, err
 			}
 		}
@@ -248,19 +250,21 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 }
 
 // observeVRRP handles ufw before 0.36.2, which has no command for VRRP, so the user must add the rule manually.
-func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed) error {
+func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed, ipv6 bool) error {
 	said, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
 	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
 		return err
 	}
-	const path = "/etc/ufw/before.rules"
+	path, chain := "/etc/ufw/before.rules", "ufw-before-input"
+	if ipv6 {
+		path, chain = "/etc/ufw/before6.rules", "ufw6-before-input"
+	}
 	before, err := files.ReadText(env, path)
-	if regexp.MustCompile(`(?m)^-[AI] ufw-before-input .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
+	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
 		o.Values[r.key()] = firewallOpen
 	} else {
-		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A ufw-before-input -p 112 -j ACCEPT\" " +
-			"before COMMIT in " + path + " (for IPv6, add the same rule with ufw6-before-input to before6.rules), " +
-			"then run \"ufw reload\""
+		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A " + chain + " -p 112 -j ACCEPT\" " +
+			"before COMMIT in " + path + ", then run \"ufw reload\""
 	}
 	return err
 }

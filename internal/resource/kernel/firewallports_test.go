@@ -228,4 +228,8 @@ func TestUFWWithoutVRRP(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, f); err != nil {
 		t.Errorf("after the fix: %v", err)
 	}
+	f.VRRPOverIPv6 = true
+	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, "ufw6-before-input") {
+		t.Errorf("the IPv4 rule was accepted for IPv6: %+v, %v", o, err)
+	}
 }
