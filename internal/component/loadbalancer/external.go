@@ -31,8 +31,10 @@ func publicPort(c *cluster.Cluster) int { return cmp.Or(c.Endpoint.Port, c.Clust
 
 // listensOnIPv6 reports whether clients may reach an external load balancer over IPv6.
 func listensOnIPv6(c *cluster.Cluster) bool {
-	a, _ := netip.ParseAddr(c.Endpoint.Address) // the zero value for a DNS name
-	return c.PodsUseIPv6() || a.Unmap().Is6()
+	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil {
+		return a.Unmap().Is6()
+	}
+	return c.PodsUseIPv6()
 }
 
 // anyAddress returns the arguments of HAProxy's "bind" for a port on all addresses of an external load balancer.
