@@ -23,6 +23,8 @@ func HostFilesAccess(c *cluster.Cluster) *corev1.SELinuxOptions {
 	return &corev1.SELinuxOptions{Type: "spc_t"}
 }
 
+const nriSocket = "/run/nri/nri.sock"
+
 // LabelledPath is a binary or directory that needs a label from the container policy.
 type LabelledPath struct {
 	Path string
@@ -50,6 +52,11 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if member := bundle.MemberName(kubelet, "kubelet"); slices.Contains(in.BundleOf(h).Members(kubelet), member) {
 		kubelet = member
 	}
-	return append(list, LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"}, LabelledPath{r.Root, root},
-		LabelledPath{facts.VolumesDir, facts.VolumesDir})
+	return append(list,
+		LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"},
+		LabelledPath{facts.VolumesDir, facts.VolumesDir},
+		LabelledPath{r.Root, root},
+		// Debian's policy has no rule for /run/nri, and containerd does not start without access to it.
+		LabelledPath{"/run/nri", "/run/containerd"},
+		LabelledPath{nriSocket, nriSocket}) // an unconfined runtime may have left it behind
 }

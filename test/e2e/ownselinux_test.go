@@ -11,32 +11,39 @@ import (
 	"testing"
 )
 
-const (
-	fileContexts = "/etc/selinux/default/contexts/files/file_contexts"
-	// selinuxRoot is the runtime's root. The policy has no rule for it, and it exists before the first apply.
-	selinuxRoot = "/srv/runtime"
-)
+const fileContexts = "/etc/selinux/default/contexts/files/file_contexts"
 
 // TestOwnSELinux prepares the computer that it runs on with permissive SELinux, switches it to enforcing, and resets
 // it. It must run only in a disposable virtual machine (see TestVirtualSELinux).
 func TestOwnSELinux(t *testing.T) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("denials:\n%s", run(t, "sh", "-c", "journalctl -b -o cat | grep -a denied | tail -n 60").stdout)
+			// In enforcing mode, containerd stops at its first denial. In permissive mode, it reveals the others.
+			t.Logf("denials:\n%s", run(t, "sh", "-c", "setenforce 0; systemctl restart containerd; "+
+				"dmesg | grep -a denied | sed 's/.*denied//; s/ pid=[0-9]*//' | awk '!seen[$0]++' | tail -n 60").stdout)
 		}
 	})
 	shell(t, "ip link add eth0 type dummy && ip addr add "+ownAddress+"/24 dev eth0 && ip link set eth0 up")
 	o := ownOperator(t)
 	setMode := func(mode string) {
-		o.write(t, filepath.Join(o.dir, "cluster.yaml"), ownClusterFile(o)+"runtime: {root: "+selinuxRoot+"}\n"+
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), ownClusterFile(o)+
 			"hostPreparation: {timeZone: Europe/Berlin, selinux: "+mode+"}\n")
 	}
 	shell(t, `set -e
-mkdir -m 700 `+selinuxRoot+`
+sysctl -qw kernel.printk_ratelimit=0 # log every denial
+touch /etc/mislabelled && chcon --type=bin_t /etc/mislabelled
 sed -i 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
-restorecon -R /root/.ssh /srv
+restorecon -R /root/.ssh
 setenforce 1`)
-	before := mislabelled(t)
+
+	setMode("enforcing")
+	shell(t, "cp -a "+fileContexts+" /tmp/ && grep -v :container_ /tmp/file_contexts >"+fileContexts)
+	r := o.run(t, "plan")
+	mentions(t, r.stdout+r.stderr, "the SELinux policy has no rules for containers", "selinux-policy-default")
+	shell(t, "cp -a /tmp/file_contexts "+fileContexts)
+
+	before := mislabelled(t) // after the first SSH login, which creates log files
+	mentions(t, strings.Join(before, "\n"), "/etc/mislabelled")
 	check := func(when, mode string) {
 		t.Helper()
 		expect(t, when, mode+" SELINUX="+strings.ToLower(mode), "getenforce; grep ^SELINUX= /etc/selinux/config")
@@ -48,12 +55,6 @@ setenforce 1`)
 		}
 	}
 
-	setMode("enforcing")
-	shell(t, "cp -a "+fileContexts+" /tmp/ && grep -v :container_ /tmp/file_contexts >"+fileContexts)
-	r := o.run(t, "plan")
-	mentions(t, r.stdout+r.stderr, "the SELinux policy has no rules for containers", "selinux-policy-default")
-	shell(t, "cp -a /tmp/file_contexts "+fileContexts)
-
 	setMode("permissive")
 	o.must(t, "apply", "--yes")
 	check("after apply", "Permissive")
@@ -64,7 +65,7 @@ setenforce 1`)
 	o.nothing(t, "with enforcing")
 	check("with enforcing", "Enforcing")
 	expectTypes(t, "with enforcing", "dockerd_exec_t container_engine_exec_t kubelet_exec_t container_var_lib_t",
-		"/usr/local/bin/containerd /usr/local/bin/runc /usr/local/bin/kubernetes "+selinuxRoot)
+		"/usr/local/bin/containerd /usr/local/bin/runc /usr/local/bin/kubernetes /var/lib/containerd")
 	expect(t, "the domain of containerd", "dockerd_t",
 		"cut -d : -f 3 /proc/$(systemctl show --value --property=MainPID containerd)/attr/current")
 	checkPodDomain(t, o)
@@ -75,10 +76,10 @@ setenforce 1`)
 }
 
 // mislabelled returns a line for each file whose label differs from the policy, in the directories that Kubewright
-// changes. It omits the contents of the runtime's root, which containerd labels.
+// changes. It omits containerd's root, whose contents containerd labels.
 func mislabelled(t *testing.T) []string {
 	t.Helper()
-	out := shell(t, "restorecon -nvR /etc /opt /usr/local /var/lib /var/log && restorecon -nv "+selinuxRoot)
+	out := shell(t, "restorecon -nvR -e /var/lib/containerd /etc /opt /usr/local /var/lib /var/log")
 	return strings.FieldsFunc(out, func(r rune) bool { return r == '\n' })
 }
 

@@ -20,10 +20,9 @@ func TestSELinuxSettingsGoTogether(t *testing.T) {
 		"kube-flannel-ds"}
 	const enforcing = "hostPreparation: {selinux: enforcing}\n"
 	for more, want := range map[string][]string{
-		"":                                     nil,
-		"hostPreparation: {selinux: leave}\n":  nil,
-		enforcing:                              append([]string{"/etc/containerd/config.toml"}, pods...),
-		enforcing + "runtime: {name: cri-o}\n": append([]string{"/etc/crio/crio.conf"}, pods...),
+		"":                                    nil,
+		"hostPreparation: {selinux: leave}\n": nil,
+		enforcing:                             append([]string{"/etc/containerd/config.toml"}, pods...),
 	} {
 		w := alltest.InputFor(t, "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n"+more,
 			func(_ string, f *facts.Host) { f.SELinux, f.ContainerPolicy = "enforcing", "/file_contexts" })

@@ -31,11 +31,13 @@ func TestSELinux(t *testing.T) {
 /usr/local/bin/containerd /usr/bin/containerd
 /usr/local/bin/containerd-shim-runc-v2 /usr/bin/containerd-shim-runc-v2
 /usr/local/bin/kubernetes /usr/bin/kubelet
+/run/nri /run/containerd
 `),
 		enforcing + "runtime: {name: cri-o, root: /data/crio}\n": enforced(`/usr/local/bin/runc /usr/bin/runc
 /usr/local/bin/crio /usr/bin/crio
 /usr/local/bin/kubernetes /usr/bin/kubelet
 /data/crio /var/lib/containers/storage
+/run/nri /run/containerd
 `),
 	} {
 		in := component.Context{Cluster: load(t, more), Bundle: bundle.NewSet(testBundle())}
