@@ -106,7 +106,8 @@ func TestNetworkManagerIsReloadedOnlyIfItRuns(t *testing.T) {
 			called = true
 			return resource.Output{}, nil
 		})
-		if err := (kernel.NetworkManagerReloaded{}).Fire(t.Context(), m.Env(nil), nil); err != nil || called != running {
+		err := kernel.NetworkManagerReloaded{}.Fire(t.Context(), m.Env(nil), nil)
+		if err != nil || called != running {
 			t.Errorf("running=%t: reloaded=%t, error %v", running, called, err)
 		}
 	}
