@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -47,18 +46,25 @@ func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, f
 	}
 }
 
-// addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits addresses that Pods cannot
-// reach either, which have their own findings.
+// addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits a node and IP family if a
+// probe from a Pod to that node already gives an error. A warning is not enough, because status would then succeed.
 func (v *statusData) addHostReachFindings(f *findingList, s PodNetworkStatus) {
-	reported := map[netip.AddrPort]bool{}
+	type destination struct {
+		node string
+		ipv6 bool
+	}
+	destinationOf := func(m MissedTarget) destination { return destination{m.Node, m.Address.Addr().Is6()} }
+	reported := map[destination]bool{}
 	for _, n := range s.From {
 		for _, m := range n.Missed {
-			reported[m.Address] = true
+			if m.Kind == PodTarget && !v.policyMayBlock(n) {
+				reported[destinationOf(m)] = true
+			}
 		}
 	}
 	for _, n := range s.From {
 		for _, m := range n.HostMissed {
-			if !reported[m.Address] {
+			if !reported[destinationOf(m)] {
 				f.list = append(f.list, v.hostReachFinding(n.Node, m))
 			}
 		}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -84,6 +85,31 @@ func TestHostReach(t *testing.T) {
 				t.Errorf("got %+v; want one finding with %q of severity %q", f.list, c.want, c.severity)
 			}
 		})
+	}
+}
+
+func TestHostFailureBesidePodFailure(t *testing.T) {
+	w := newWorld(t)
+	w.cluster.Network.Plugin = v1alpha1.Calico
+	to := func(address string) []MissedTarget {
+		return []MissedTarget{{Kind: PodTarget, Node: "w2", Address: netip.MustParseAddrPort(address),
+			Obstacle: measure.Rejected}}
+	}
+	for _, c := range []struct {
+		name string
+		pod  NodeReachStatus
+		want int
+	}{
+		{"another Pod on the same node", NodeReachStatus{Missed: to("10.244.4.3:10250"), system: true}, 0},
+		{"the other IP family", NodeReachStatus{Missed: to("[fd00:1::2]:53"), system: true}, 1},
+		{"the Pod's failure is only a warning", NodeReachStatus{Missed: to("10.244.4.2:53")}, 1},
+	} {
+		var f findingList
+		host := NodeReachStatus{Node: "cp1", HostMissed: to("10.244.4.2:53")}
+		w.addHostReachFindings(&f, PodNetworkStatus{From: []NodeReachStatus{host, c.pod}})
+		if len(f.list) != c.want {
+			t.Errorf("%s: got %+v; want %d findings", c.name, f.list, c.want)
+		}
 	}
 }
 

@@ -276,8 +276,7 @@ func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 			one := plan.Finding{
 				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
 			}
-			// Calico and other plugins have their own policy types, which do not appear as NetworkPolicies.
-			if !v.cluster.Network.IgnoresPolicies() && !n.system {
+			if v.policyMayBlock(n) {
 				one.Severity = plan.SeverityWarning
 				one.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
 			}
@@ -285,6 +284,12 @@ func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
 		}
 	}
 	v.addHostReachFindings(f, s)
+}
+
+// policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
+// have their own policy types, which do not appear as NetworkPolicies.
+func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
+	return !v.cluster.Network.IgnoresPolicies() && !n.system
 }
 
 // otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
