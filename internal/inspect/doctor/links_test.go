@@ -98,6 +98,9 @@ func TestLinksNeedEvidence(t *testing.T) {
 		{"a rejected connection", func(*measured) {}, []plan.Finding{failure(plan.KindPodFirewall, "w1",
 			"Pods on this node cannot reach Pods on w2 (a/b, 10.244.4.2:53): rejected by 10.0.0.1 (x)"), lost[1]},
 			[]string{firewall + " [w1] explains 1", "0 unknown"}},
+		{"lost direct routes", func(*measured) {}, append(slices.Clone(lost), failure(plan.KindPodRoute, "w2",
+			"flannel's direct routes to the Pods on other nodes are missing")),
+			[]string{"flannel's direct routes are missing [w2] explains 4", "0 unknown"}},
 		{"no forwarding", func(*measured) {}, recordedStatus(t, "no-forwarding").Findings,
 			[]string{"IP forwarding is off [w1] explains 4", "0 unknown"}},
 		{"no forwarding, and the line that turns it off", func(m *measured) {

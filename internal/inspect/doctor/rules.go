@@ -227,6 +227,11 @@ func networkRules(w witnesses, s status.Status) []rule {
 			evidence: checkWarnedOrFailed(checkOverlap),
 			explains: capturesTarget,
 		}, {
+			// This precedes the next rule, which would account for its finding but not for the lost traffic.
+			name:     "flannel's direct routes are missing",
+			evidence: quoting(`^flannel's direct routes `),
+			explains: onPath,
+		}, {
 			name: "there is no route between the Pods of some nodes", title: "no route between the Pods of some nodes",
 			evidence: ofKind(plan.KindPodRoute),
 			explains: both(sameHost, throughService),
