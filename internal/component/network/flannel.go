@@ -61,7 +61,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 func flannelArguments(c *cluster.Cluster) []string {
 	arguments := []string{"--kube-subnet-mgr"}
 	switch v4, v6 := families(c.Network); {
-	case v4 && v6 && strings.Contains(c.Network.PodRanges[0], ":"):
+	case v4 && v6 && c.IPv6First():
 		// With --iface, flanneld would take the interface's first IPv4 address, and host-gw would exit if the
 		// annotation names a different one.
 		arguments = append(arguments, "--public-ipv6=$(HOST_IP)")

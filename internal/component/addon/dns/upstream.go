@@ -69,8 +69,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 
 // checkUpstreamFamily warns if Pods have only IPv6 addresses, and none of the upstream name servers has one.
 func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
-	isIPv4 := func(cidr string) bool { return !strings.Contains(cidr, ":") }
-	if slices.ContainsFunc(in.Cluster.Network.PodRanges, isIPv4) {
+	if in.Cluster.PodsUseIPv4() {
 		return nil
 	}
 	servers := strings.Fields(upstream)
