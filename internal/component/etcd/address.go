@@ -43,7 +43,7 @@ const maxSourceAddresses = 16
 
 // ipv6SourceAddresses is like sourceAddress for an IPv6 node address. The kernel's choice depends on the peer and on
 // the order in which the addresses appeared (RFC 6724), so the result has all stable addresses of the interface, such
-// as one from SLAAC beside a static one. It omits the addresses that the cluster file gives to a host or the endpoint.
+// as one from SLAAC beside a static one. It omits the endpoint's address and the internal addresses of all hosts.
 func ipv6SourceAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []netip.Addr {
 	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
 	if !own.Is6() {

@@ -124,7 +124,8 @@ func (p FirewalldPolicy) compare(o resource.Observed) (missing, extra []string) 
 func (p FirewalldPolicy) Diff(o resource.Observed) []resource.Change {
 	if o.Value(policyLoaded) == "no" {
 		return []resource.Change{{What: "reload", Disturbs: true,
-			Why: "firewalld loads a new policy only on a reload, which discards rules that are not permanent"}}
+			Why: "firewalld loads a new policy only on a reload, which discards rules that are not permanent " +
+				"and, before firewalld 2.0, flushes iptables"}}
 	}
 	var changes []resource.Change
 	missing, extra := p.compare(o)
