@@ -20,11 +20,13 @@ func TestFirewalldPolicyOnlyWithoutATunnel(t *testing.T) {
 	for more, want := range map[string]bool{
 		"":     false,
 		hostGW: true,
-		"network: {flannel: {directRouting: true}}\n":   true,
-		"network: {plugin: routed}\n":                   true,
-		"network: {plugin: calico}\n":                   true,
-		hostGW + standalone:                             false,
-		hostGW + "hostPreparation: {firewall: leave}\n": false,
+		"network: {flannel: {directRouting: true}}\n":                             true,
+		"network: {plugin: routed}\n":                                             true,
+		"network: {plugin: calico}\n":                                             false,
+		"network: {plugin: calico, calico: {encapsulation: none}}\n":              true,
+		"network: {plugin: calico, calico: {encapsulation: ipip-cross-subnet}}\n": true,
+		hostGW + standalone:                                                       false,
+		hostGW + "hostPreparation: {firewall: leave}\n":                           false,
 	} {
 		c := load(t, more)
 		list := security(component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11"))

@@ -41,6 +41,10 @@ func podRanges(c *cluster.Cluster, h v1alpha1.Host) []string {
 // tunnelsAll reports whether all traffic from other hosts to Pods is known to arrive through a tunnel. Its source is
 // then in a Pod CIDR, which firewalld trusts.
 func tunnelsAll(n v1alpha1.Network) bool {
+	if n.Plugin == v1alpha1.Calico {
+		tunnel, onlyAcrossSubnets := n.Calico.Tunnel()
+		return (tunnel == v1alpha1.VXLAN || tunnel == v1alpha1.IPIP) && !onlyAcrossSubnets
+	}
 	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN && !n.Flannel.DirectRouting
 }
 
