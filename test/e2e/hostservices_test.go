@@ -39,7 +39,7 @@ func TestHostServices(t *testing.T) {
 	s.configure(t, "network: {flannel: {directRouting: true}}\n"+
 		"endpoint: {kind: keepalived, address: "+s.virtualIP(t)+"}\n")
 	if s.runParts(t, s.part("create with directRouting", s.create)) {
-		s.runParts(t, s.part("restart of systemd-networkd", s.restartNetworkd))
+		s.runParts(t, s.part("systemd-networkd", s.reconfigureNetworkd))
 	}
 }
 
@@ -213,13 +213,13 @@ done`); left != "" {
 	mentions(t, s.deviceStates(t), "flannel.9:connected", "eth0:unmanaged")
 }
 
-// restartNetworkd restarts systemd-networkd on both nodes, as an unattended upgrade does. That removes flannel's direct
-// routes and the virtual IP.
-func (s hostServices) restartNetworkd(t *testing.T) {
+// reconfigureNetworkd makes systemd-networkd configure eth0 again on both nodes, as "netplan apply" does. That removes
+// flannel's direct routes and the virtual IP. On local machines, a restart of the service alone removes neither.
+func (s hostServices) reconfigureNetworkd(t *testing.T) {
 	const route = `ip route | tee /dev/stderr | grep -q '^10\.244\..* via .* dev eth0'`
 	for _, m := range s.names(t) {
 		s.await(t, m, "a direct route to the other node's Pods", route)
-		s.on(t, m, "systemctl restart systemd-networkd")
+		s.on(t, m, "systemctl restart systemd-networkd && networkctl reconfigure eth0")
 		s.await(t, m, "systemd-networkd to remove the route", "! { "+route+"; }")
 	}
 	s.await(t, "m1", "keepalived to restore the virtual IP", "ip -brief address | grep -F "+s.virtualIP(t)+"/32")
