@@ -31,7 +31,8 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 		}
 	}
 	// "make test" runs the first two. The others run inside a virtual machine and inside a benchmark.
-	for _, name := range []string{"TestApply", "TestCluster", "TestOwnKernel", "TestPrepareHosts"} {
+	for _, name := range []string{"TestApply", "TestCluster", "TestOwnKernel", "TestOwnSELinux", "TestOwnIPIP",
+		"TestPrepareHosts"} {
 		delete(declaredIn, name)
 	}
 	for _, test := range c.Tests {

@@ -72,7 +72,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects, addon.Removed, manifest.Pruned, helm.Removed: // these resources only delete objects
+	case kubeapi.Objects, addon.Removed, manifest.Pruned, manifest.Trimmed, helm.Removed: // these only delete
 		return nil
 	}
 	t.Fatalf("the test does not handle %s", r.ID())
