@@ -69,7 +69,7 @@ func TestAptFailureNamesTheAlternative(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := a.fetchAlone(t.Context(), []string{"haproxy"})
-	if err == nil || !strings.Contains(err.Error(), "--mirror debian=https://") {
+	if err == nil || !strings.Contains(err.Error(), "--mirror debian=URL") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -54,8 +54,8 @@ func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte,
 	err := a.tools.run(ctx, dir, false, &out, nil, "env",
 		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, args)...)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w\nTo download without apt, pass --mirror %s=https://%s, or your mirror's URL", err,
-			debian.MirrorName, debian.Origin)
+		err = fmt.Errorf("%w\nTo download without apt, pass --mirror %s=URL with the URL of a Debian mirror", err,
+			debian.MirrorName)
 	}
 	return out.Bytes(), err
 }

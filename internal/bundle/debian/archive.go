@@ -4,6 +4,7 @@
 package debian
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,10 +17,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Origin is the host that serves Debian's repositories, at /debian and /debian-security.
-const Origin = "deb.debian.org"
+// The hosts of Debian's repositories. Origin serves /debian, and SecurityOrigin serves /debian-security.
+const (
+	Origin         = "ftp.debian.org"
+	SecurityOrigin = "security.debian.org"
+)
 
-// MirrorName stands for Origin in --mirror.
+// MirrorName stands for both origins in --mirror.
 const MirrorName = "debian"
 
 // parallel is the number of packages that are downloaded concurrently.
@@ -35,9 +39,10 @@ type Client interface {
 
 // Archive is a server that has Debian's repositories.
 type Archive struct {
-	URL     string // of Origin or a mirror, without a trailing slash
-	Keyring *Keyring
-	Client  Client
+	URL         string // of Origin or a mirror, without a trailing slash
+	SecurityURL string // of SecurityOrigin; empty if URL also serves the security updates
+	Keyring     *Keyring
+	Client      Client
 }
 
 // suite is the main component of a release, its updates or its security updates.
@@ -58,7 +63,7 @@ func (a Archive) Find(ctx context.Context, release, arch string, names []string)
 	for _, s := range []suite{
 		{a.URL + "/debian/", release},
 		{a.URL + "/debian/", release + "-updates"},
-		{a.URL + "/debian-security/", release + "-security"},
+		{cmp.Or(a.SecurityURL, a.URL) + "/debian-security/", release + "-security"},
 	} {
 		if err := a.readSuite(ctx, s, arch, newest); err != nil {
 			return nil, err

@@ -46,6 +46,9 @@ func debianSource(store *bundle.Store, c client, m mirrors, keyringFile string) 
 		Preferred: m[debian.Origin] != nil || keyringFile != "",
 		Verified:  "checksums, and OpenPGP signature of InRelease by a key in Debian's archive keyring",
 	}
+	if m[debian.Origin] == nil {
+		s.Archive.SecurityURL = "https://" + debian.SecurityOrigin
+	}
 	if keyringFile != "" {
 		s.Verified = "checksums, and OpenPGP signature of InRelease by a key in --debian-keyring"
 	}

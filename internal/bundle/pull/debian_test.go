@@ -89,3 +89,19 @@ func layerFiles(t *testing.T, store *bundle.Store, layer bundle.Blob) map[string
 		files[h.Name] = string(b)
 	}
 }
+
+func TestMirrorReplacesBothDebianOrigins(t *testing.T) {
+	for want, list := range map[[2]string][]string{
+		{"https://" + debian.Origin, "https://" + debian.SecurityOrigin}: nil,
+		{"http://mirror.example", ""}:                                    {"debian=http://mirror.example"},
+	} {
+		m, err := parseMirrors(list, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := debianSource(nil, client{}, m, "")
+		if got := [2]string{s.Archive.URL, s.Archive.SecurityURL}; err != nil || got != want {
+			t.Errorf("%q: got %q, want %q (%v)", list, got, want, err)
+		}
+	}
+}
