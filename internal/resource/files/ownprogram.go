@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -30,6 +31,9 @@ func (p OwnProgram) file(digest string) File {
 
 // Observe compares the copy with the agent's binary.
 func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	if p.isCurrent(env) {
+		return resource.Observed{State: resource.Present, Values: map[string]string{"current": "yes"}}, nil
+	}
 	own, err := env.Program()
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
@@ -47,8 +51,46 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
+// isCurrent reports whether the copy is known to need no change. Comparing the bytes costs a fraction of hashing both
+// files. Observe repeats a failed read, and reports its error.
+func (p OwnProgram) isCurrent(env *resource.Env) bool {
+	i, err := env.Files.Stat(p.Path)
+	if err != nil || i.Type != 0 || i.Mode != programMode || i.Owner != "root" || i.Group != "root" {
+		return false
+	}
+	own, err := env.Program()
+	if err != nil {
+		return false
+	}
+	defer func() { _ = own.Close() }()
+	installed, err := env.Files.Open(p.Path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = installed.Close() }()
+	return sameContent(own, installed)
+}
+
+// sameContent reports whether two readers deliver the same bytes without an error.
+func sameContent(a, b io.Reader) bool {
+	chunkA, chunkB := make([]byte, programChunk), make([]byte, programChunk)
+	for {
+		n, errA := io.ReadFull(a, chunkA)
+		m, errB := io.ReadFull(b, chunkB)
+		if !bytes.Equal(chunkA[:n], chunkB[:m]) {
+			return false
+		}
+		if errA != nil || errB != nil {
+			return errors.Is(errA, errB) && (errors.Is(errA, io.EOF) || errors.Is(errA, io.ErrUnexpectedEOF))
+		}
+	}
+}
+
 // Diff reports a version change if the copy differs from the agent's binary.
 func (p OwnProgram) Diff(o resource.Observed) []resource.Change {
+	if o.Value("current") != "" {
+		return nil
+	}
 	if o.State == resource.Present && o.Value("type") == "file" && o.Value("digest") != o.Value("wanted") {
 		return []resource.Change{{What: "version", Old: "another", New: "this one"}}
 	}
