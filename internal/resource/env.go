@@ -30,6 +30,8 @@ type Env struct {
 	Program func() (io.ReadCloser, error)
 	// Kube caches connections to the Kubernetes API. If it is nil, each use opens a new connection.
 	Kube *kube.Pool
+	// Memo is set only while the resources of a plan are observed.
+	Memo *Memo
 	// Decompressors is the decoder pool for blobs. If it is nil, each use creates a new decoder.
 	Decompressors *Decompressors
 	// Blob opens content by digest ("sha256:…"). The content is verified: a reader that reaches its end without an

@@ -84,6 +84,12 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
+	switch live, err := k.listedUnchanged(ctx, env.Memo, c, want); {
+	case err != nil:
+		return resource.Observed{}, err
+	case live != nil:
+		return k.guardPods(ctx, c, resource.Observed{State: resource.Present}, live, live)
+	}
 	for range compareAttempts {
 		o, same, err := k.compare(ctx, c, want, env.Kernel.Now())
 		if err != nil || same {

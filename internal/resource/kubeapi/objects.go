@@ -35,10 +35,6 @@ type Objects struct {
 	SpareCopies bool `json:"spareCopies,omitempty"`
 }
 
-// listsAtOnce is the number of kinds that are listed concurrently. Each list takes a millisecond or two, mostly spent
-// waiting.
-const listsAtOnce = 4
-
 // ID is named after the component.
 func (k Objects) ID() resource.ID { return resource.ID{Kind: "objects", Name: k.Component} }
 
@@ -52,7 +48,7 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	orphaned, err := k.orphaned(ctx, c)
+	orphaned, err := k.orphaned(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -66,18 +62,18 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // orphaned returns the objects to prune. It skips objects created by controllers, which inherit the labels and are
 // deleted with their owners.
-func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, error) {
+func (k Objects) orphaned(ctx context.Context, memo *resource.Memo, c *kube.Client) ([]kube.Ref, error) {
 	kinds := slices.DeleteFunc(kube.Kinds(), func(kind kube.Kind) bool { return kind.Made })
 	for _, extra := range k.ExtraKinds {
 		kinds = append(kinds, kube.Kind{APIVersion: extra.APIVersion, Kind: extra.Kind})
 	}
 	found := make([][]kube.Ref, len(kinds))
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(listsAtOnce)
+	// All kinds are listed at once, because a list can wait 100 ms for the API server's cache to catch up with etcd. A
+	// failure does not cancel the other lists, which other components share.
+	var g errgroup.Group
 	for i, kind := range kinds {
 		g.Go(func() error {
-			objects, err := c.List(ctx, kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}, ComponentLabel+"="+
-				k.Component+","+ManagedByLabel+"="+ManagedBy)
+			objects, err := listComponents(ctx, memo, c, kind)
 			// A kind that was discovered earlier is not found once its definition is deleted.
 			if _, unknown := kube.KindOf(kind.APIVersion, kind.Kind); unknown != nil && kube.IsNotFound(err) {
 				return nil
@@ -88,8 +84,9 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 			for _, o := range objects {
 				r := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Namespace: o.GetNamespace(),
 					Name: o.GetName()}
-				if metav1.GetControllerOfNoCopy(&o) == nil && o.GetDeletionTimestamp() == nil &&
-					!slices.Contains(k.Keep, r.String()) && (!k.SpareCopies || WasApplied(&o)) {
+				if o.GetLabels()[ComponentLabel] == k.Component && metav1.GetControllerOfNoCopy(&o) == nil &&
+					o.GetDeletionTimestamp() == nil && !slices.Contains(k.Keep, r.String()) &&
+					(!k.SpareCopies || WasApplied(&o)) {
 					found[i] = append(found[i], r)
 				}
 			}
@@ -125,7 +122,7 @@ func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	orphaned, err := k.orphaned(ctx, c)
+	orphaned, err := k.orphaned(ctx, nil, c)
 	if err != nil {
 		return err
 	}
