@@ -26,6 +26,9 @@ func (c *Cluster) setDefaults() {
 	if p.Hostname == nil {
 		p.Hostname = new(true)
 	}
+	if p.ShareBundle == nil {
+		p.ShareBundle = new(true)
+	}
 	if p.Swap == nil {
 		p.Swap = new(false)
 	}

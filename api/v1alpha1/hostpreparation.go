@@ -43,6 +43,10 @@ type HostPreparation struct {
 	Packages []string `json:"packages,omitempty"`
 	// PackageManagers sets additional packages and the package source, separately for apt, dnf and zypper.
 	PackageManagers PackageManagers `json:"packageManagers,omitempty"`
+	// ShareBundle lets hosts fetch the bundle from each other during a run, on port 10275/tcp, so that the workstation
+	// uploads it only once; true by default. If it is false, or the port is blocked, the workstation uploads to every
+	// host.
+	ShareBundle *bool `json:"shareBundle,omitempty"`
 	// KernelModules are loaded in addition to the modules that Kubewright needs.
 	KernelModules []string `json:"kernelModules,omitempty"`
 	// Sysctls are set in addition to Kubewright's kernel parameters, and override those with the same name. An empty
@@ -60,6 +64,21 @@ type HostPreparation struct {
 	TimeZone string `json:"timeZone,omitempty"`
 	// JournalSize is the maximum disk space for the systemd journal, such as 1G (default).
 	JournalSize string `json:"journalSize,omitempty"`
+}
+
+// SharePort is the port on which hosts serve the bundle to each other during a run.
+const SharePort = 10275
+
+// SharesBundle reports whether hosts fetch the bundle from each other. They do not if the cluster file assigns
+// SharePort to a service, which could then not start.
+func (c *Cluster) SharesBundle() bool {
+	k := c.Endpoint.Keepalived
+	taken := []int{c.APIServer.Port, c.Endpoint.Port, k.BalancerPort, k.Statistics.Port, c.Registry.Port}
+	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
+		taken = append(taken, p.port)
+	}
+	share := c.HostPreparation.ShareBundle
+	return (share == nil || *share) && !slices.Contains(taken, SharePort)
 }
 
 func (v *validation) checkPreparation(p HostPreparation) {

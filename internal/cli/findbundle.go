@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -191,3 +193,21 @@ func (s storeBlobs) Open(digest string) (io.ReadCloser, error) {
 	}
 	return blob, err
 }
+
+// Size implements fleet.Store.
+func (s storeBlobs) Size(digest string) (int64, error) {
+	h, err := v1.NewHash(digest)
+	if err != nil {
+		return 0, err
+	}
+	info, err := os.Stat(s.BlobPath(h))
+	if errors.Is(err, fs.ErrNotExist) {
+		info, err = os.Stat(s.Collected().BlobPath(h))
+	}
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+var _ fleet.Store = storeBlobs{}

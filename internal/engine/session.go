@@ -26,7 +26,8 @@ type Options struct {
 	Cluster *cluster.Cluster
 	// Connect starts the agent on a host.
 	Connect fleet.Connect
-	// Blobs provides the content that hosts need in addition to the files in steps.
+	// Blobs provides the content that hosts need in addition to the files in steps. If it is a fleet.Store, hosts
+	// pass this content to each other.
 	Blobs agent.Blobs
 	// Events receives progress events.
 	Events event.Sink
@@ -67,7 +68,10 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{o: o, file: o.Cluster, blobs: fleet.NewBlobs(o.Blobs), fresh: id}
+	s := &Session{o: o, file: o.Cluster, fresh: id}
+	s.blobs = fleet.NewBlobs(o.Blobs, func(message string) {
+		s.fleet.Event(event.Event{Kind: event.Note, Message: message})
+	})
 	s.keys = keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
 		return s.fleet.Shared(ctx, host)
 	})

@@ -89,6 +89,7 @@ func (s *Session) Snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	v.Hosts, v.Missing = s.Facts()
 	v.Former, v.FormerMissing = takeFormer(s.o.Cluster, v.Hosts), takeFormer(s.o.Cluster, v.Missing)
 	v.Cluster = inventory.WithInternalAddresses(s.o.Cluster, v.Hosts)
+	s.blobs.Share(shareAddresses(v.Cluster))
 	v.ID, v.Conflicts = inventory.Identify(v.Cluster, v.Hosts, cmp.Or(needs.ClusterID, s.fresh))
 	v.Leaving = s.leavers(v.ID)
 	if needs.Keys {

@@ -168,16 +168,33 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 // supply sends a blob that the agent requested. An error reading the blob is sent to the agent, and comes back as the
 // step's error.
 func (c *Client) supply(digest string, number int) {
+	if shared, ok := c.blobs.(SharedBlobs); ok && shared.Deliver(c.ctx, c, digest) {
+		select {
+		case c.up <- protocol.SessionUp{Cached: number}:
+		case <-c.ctx.Done():
+		}
+		return
+	}
 	ctx := metadata.AppendToOutgoingContext(c.ctx, protocol.NumberKey, strconv.Itoa(number))
 	put, sendErr := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Put", ClientStreams: true}, methodPath("Put"))
 	if sendErr != nil {
 		c.stop(sendErr) // otherwise the agent would wait for the blob forever
 		return
 	}
-	r, err := c.blobs.Open(digest)
-	if err == nil {
-		defer func() { _ = r.Close() }()
+	if r, err := c.blobs.Open(digest); err != nil {
+		_ = put.SendMsg(&protocol.Chunk{Failed: err.Error()}) // if this fails, the agent is no longer waiting
+	} else {
+		sendChunks(put, r)
+		_ = r.Close()
 	}
+	// The agent detects a truncated blob by its digest.
+	_ = put.CloseSend()
+	_ = put.RecvMsg(&protocol.PutReply{})
+}
+
+// sendChunks sends the content of r, followed by the error if reading fails.
+func sendChunks(s grpc.ClientStream, r io.Reader) {
+	var err error
 	for err == nil {
 		// gRPC keeps the buffer until it is sent, and then returns it to the pool.
 		pool := mem.DefaultBufferPool()
@@ -185,18 +202,13 @@ func (c *Client) supply(digest string, number int) {
 		var n int
 		n, err = io.ReadFull(r, *piece)
 		*piece = (*piece)[:n]
-		if n > 0 {
-			if put.SendMsg(&protocol.Chunk{Data: piece, Pool: pool}) != nil {
-				break // the agent stopped reading; the call that needed the blob reports why
-			}
+		if n > 0 && s.SendMsg(&protocol.Chunk{Data: piece, Pool: pool}) != nil {
+			return // the agent stopped reading; the call that needed the blob reports why
 		}
 	}
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		_ = put.SendMsg(&protocol.Chunk{Failed: err.Error()}) // if this fails, the agent is no longer waiting
+	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		_ = s.SendMsg(&protocol.Chunk{Failed: err.Error()}) // if this fails, the agent is no longer waiting
 	}
-	// The agent detects a truncated blob by its digest.
-	_ = put.CloseSend()
-	_ = put.RecvMsg(&protocol.PutReply{})
 }
 
 // give answers the agent's request for a certificate or secret. An error comes back as the step's error.

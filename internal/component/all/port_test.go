@@ -66,8 +66,8 @@ func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	c := twoHosts(t, "controlPlane: {standalone: true}\n")
 	c.Hosts = append(c.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
 	for host, want := range map[string]string{
-		"cp1": "6443/tcp 10270/tcp", "e1": "2379-2380/tcp",
-		"w1": "4443/tcp 8472/udp 10250/tcp 10256/tcp 30000-32767/tcp 30000-32767/udp",
+		"cp1": "6443/tcp 10270/tcp 10275/tcp", "e1": "2379-2380/tcp 10275/tcp",
+		"w1": "4443/tcp 8472/udp 10250/tcp 10256/tcp 10275/tcp 30000-32767/tcp 30000-32767/udp",
 	} {
 		if got := strings.Join(opened(c, host, facts.Host{}), " "); got != want {
 			t.Errorf("%s has %q open; want %q", host, got, want)
@@ -80,7 +80,8 @@ func TestOpenPorts(t *testing.T) {
 		name, more  string
 		has, hasNot []string // ports that must and must not be open on cp1
 	}{
-		{"defaults", "", []string{"6443/tcp", "8472/udp", "10250/tcp"}, nil},
+		{"defaults", "", []string{"6443/tcp", "8472/udp", "10250/tcp", "10275/tcp"}, nil},
+		{"no sharing", "hostPreparation: {shareBundle: false}\n", []string{"6443/tcp"}, []string{"10275/tcp"}},
 		{"custom API port", "apiServer: {port: 7443}\n", []string{"7443/tcp"}, []string{"6443/tcp"}},
 		{"custom VXLAN port", "network: {flannel: {port: 4789}}\n", []string{"4789/udp"}, []string{"8472/udp"}},
 		{"routes", "network: {flannel: {backend: host-gw}}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},

@@ -39,6 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
 			executable(f),
+			firewall(in, h, f), // before the tools and packages, which hosts fetch from each other
 			tools(in, h),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
@@ -46,7 +47,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			sysctls(in.Cluster, h, f),
 			sysctlConf(in.Cluster, h, f),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
-			security(in, h, f),
+			selinux(in, h, f),
+			forwarding(in, h, f), // after the ports, which are permanent by then and survive a reload of firewalld
 			networkManager(in.Cluster, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
 			journal(in.Cluster.HostPreparation),

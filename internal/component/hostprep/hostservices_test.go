@@ -29,7 +29,8 @@ func TestFirewalldPolicyOnlyWithoutATunnel(t *testing.T) {
 		hostGW + "hostPreparation: {firewall: leave}\n":                           false,
 	} {
 		c := load(t, more)
-		list := security(component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11"))
+		in, h, f := component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11")
+		list := append(firewall(in, h, f), forwarding(in, h, f)...)
 		if got := slices.ContainsFunc(list, func(r resource.Resource) bool {
 			return r.ID() == kernel.FirewalldPolicy{}.ID()
 		}); got != want {

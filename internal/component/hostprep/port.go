@@ -51,11 +51,11 @@ func tunnelsAll(n v1alpha1.Network) bool {
 // firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
-// security returns the resources for SELinux and the firewall. With firewall: disable, the units are declared as
-// stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
-func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+// firewall returns the resources that open ports or stop the firewall. With firewall: disable, the units are declared
+// as stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
+func firewall(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
-	list := selinux(in, h, f)
+	var list []resource.Resource
 	switch {
 	case p.Firewall == v1alpha1.Disable:
 		for _, unit := range firewalls {
@@ -74,10 +74,17 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 			rules.Interface, rules.Sources = name, nil
 			list = append(list, rules)
 		}
-		if f.Firewall == "firewalld" && in.Cluster.IsNode(h) && !tunnelsAll(in.Cluster.Network) {
-			// This comes after the ports, which are permanent by then and survive a reload.
-			list = append(list, kernel.FirewalldForwarding(in.Cluster.Network.PodRanges)...)
-		}
+	}
+	return list
+}
+
+// forwarding returns the resources that let a host forward Pod traffic.
+func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	p := in.Cluster.HostPreparation
+	var list []resource.Resource
+	if p.Firewall == v1alpha1.Open && f.Firewall == "firewalld" && in.Cluster.IsNode(h) &&
+		!tunnelsAll(in.Cluster.Network) {
+		list = kernel.FirewalldForwarding(in.Cluster.Network.PodRanges)
 	}
 	// If a unit loads iptables rules, a DROP policy may be intentional.
 	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })

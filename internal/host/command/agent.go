@@ -13,7 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/host/gather"
 	"github.com/kubewright/kubewright/internal/host/lock"
+	"github.com/kubewright/kubewright/internal/host/peer"
 	"github.com/kubewright/kubewright/internal/host/server"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
@@ -50,8 +52,10 @@ func serveAgent(ctx context.Context, operands []string) error {
 		return err
 	}
 	defer func() { _ = machine.Close() }()
+	cache := peer.NewCache(resource.Dir, peer.DiskSpace)
+	defer cache.Close()
 	return server.Serve(ctx, stream, server.ServeOptions{Env: *machine.Env(), Facts: gather.Facts,
-		Lock: lock.File{}})
+		Lock: lock.File{}, Cache: cache})
 }
 
 // takeStdio returns a stream that has exclusive use of standard input and output. Any other writes to standard output

@@ -1,7 +1,7 @@
 // Package server implements the agent, the short-lived process that runs on a host. The process lasts for one session,
-// communicates over its standard input and output, opens no listening socket and leaves nothing running. It observes
-// and applies the resources that it receives, and records on the host what it installed. It does not know about other
-// hosts or the order of steps.
+// communicates over its standard input and output, and leaves nothing running. It observes and applies the resources
+// that it receives, and records on the host what it installed. It exchanges blobs with other agents only when its
+// client tells it to, and does not know the order of steps.
 package server
 
 import (
@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/host/peer"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -32,6 +33,8 @@ type ServeOptions struct {
 	Facts func(ctx context.Context, env *resource.Env) (facts.Host, error)
 	// Lock is the host's lock.
 	Lock lock.Locker
+	// Cache holds the blobs that hosts share. If it is nil, nothing is cached.
+	Cache *peer.Cache
 }
 
 // readBuffer is the size of a read from the stream, in bytes. It equals the capacity of sshd's pipe.
@@ -41,8 +44,11 @@ const readBuffer = 64 << 10
 // the work in progress and starts nothing new.
 func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error {
 	// Work in progress outlives the connection, but not ctx.
-	a := &server{options: o, needs: map[int]*delivery{}, asked: map[int]chan protocol.KeyReply{},
-		beat: make(chan struct{}, 1), owned: owned.NewList(o.Env.Files)}
+	a := &server{options: o, needs: map[int]*need{}, asked: map[int]chan protocol.KeyReply{},
+		beat: make(chan struct{}, 1), owned: owned.NewList(o.Env.Files), cache: o.Cache}
+	if a.cache == nil {
+		a.cache = peer.NewCache("", func(string) (peer.Space, error) { return peer.Space{}, errors.ErrUnsupported })
+	}
 	a.quit, a.quitting = context.WithCancelCause(ctx)
 	defer a.quitting(nil)
 	a.begins, a.finish = context.WithCancel(a.quit)
@@ -58,7 +64,9 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		env.Kube, env.Decompressors = api, decompressors
 		env.Interrupted = a.begins.Done()
 		env.Kept = a.owned.Kept
-		env.Blob = a.blob
+		env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
+			return a.blob(ctx, digest, env.ReportProgress)
+		}
 		env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
 			return a.requestKey(ctx, protocol.KeyRequest{Of: of, Request: request})
 		}
@@ -127,12 +135,13 @@ type server struct {
 	busy     sync.WaitGroup  // calls that the agent must wait for before it exits
 	beat     chan struct{}
 	owned    *owned.List
+	cache    *peer.Cache
 	begins   context.Context // canceled when no further resource may start
 	finish   context.CancelFunc
 
 	mu      sync.Mutex
 	down    chan protocol.SessionDown // messages to the client; nil until the session starts
-	needs   map[int]*delivery
+	needs   map[int]*need
 	asked   map[int]chan protocol.KeyReply
 	number  int
 	release func() // releases the lock; nil while it is not held

@@ -94,6 +94,8 @@ func (a *server) Session(s grpc.ServerStream) error {
 			if answer != nil {
 				answer <- *m.Given // the channel is buffered
 			}
+		case m.Cached != 0:
+			a.answer(m.Cached, true)
 		case m.Unlock:
 			a.unlock()
 			if !a.send(ctx, protocol.SessionDown{Answer: m.Question, Unlocked: true}) {

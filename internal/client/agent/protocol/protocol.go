@@ -135,6 +135,8 @@ type SessionUp struct {
 	Question int `json:"question,omitempty"`
 	// Given answers an Ask.
 	Given *KeyReply `json:"given,omitempty"`
+	// Cached answers the Need with this number: the blob is in the agent's cache.
+	Cached int `json:"cached,omitempty"`
 }
 
 // KeyRequest is the agent's request for a certificate or a secret, which only the client can provide.
@@ -208,7 +210,8 @@ type SessionDown struct {
 	Failed string `json:"failed,omitempty"`
 	// Unlocked answers Unlock.
 	Unlocked bool `json:"unlocked,omitempty"`
-	// Need requests the blob with this digest. The client sends it in a Put call tagged with Number.
+	// Need requests the blob with this digest. The client sends it in a Put call tagged with Number,
+	// or fills the agent's cache and answers with Cached.
 	Need   string `json:"need,omitempty"`
 	Number int    `json:"number,omitempty"`
 	// Ask requests a certificate or a secret.
@@ -285,12 +288,15 @@ type Service interface {
 	Look(ctx context.Context, r *LookRequest) (*LookReply, error)
 	Certify(ctx context.Context, r *CertifyRequest) (*CertifyReply, error)
 	Join(ctx context.Context, r *JoinRequest) (*JoinReply, error)
+	Listen(ctx context.Context, r *ListenRequest) (*ListenReply, error)
+	Fetch(ctx context.Context, r *FetchRequest) (*CacheReply, error)
 	Apply(r *ApplyRequest, s grpc.ServerStream) error
 	Remove(r *RemoveRequest, s grpc.ServerStream) error
 	Backup(r *BackupRequest, s grpc.ServerStream) error
 	BackupFile(r *BackupFileRequest, s grpc.ServerStream) error
 	Session(s grpc.ServerStream) error
 	Put(s grpc.ServerStream) error
+	Upload(s grpc.ServerStream) error
 	Tunnel(s grpc.ServerStream) error
 }
 
@@ -325,7 +331,7 @@ func Description() *grpc.ServiceDesc {
 		HandlerType: (*Service)(nil),
 		Methods: []grpc.MethodDesc{
 			unary("Hello", Service.Hello), unary("Observe", Service.Observe), unary("Check", Service.Check),
-			unary("Shared", Service.Shared),
+			unary("Shared", Service.Shared), unary("Listen", Service.Listen), unary("Fetch", Service.Fetch),
 			unary("Look", Service.Look), unary("Certify", Service.Certify), unary("Join", Service.Join),
 		},
 		Streams: []grpc.StreamDesc{
@@ -337,6 +343,9 @@ func Description() *grpc.ServiceDesc {
 				Handler: func(srv any, s grpc.ServerStream) error { return srv.(Service).Tunnel(s) }},
 			{StreamName: "Put", ClientStreams: true, Handler: func(srv any, s grpc.ServerStream) error {
 				return srv.(Service).Put(s)
+			}},
+			{StreamName: "Upload", ClientStreams: true, Handler: func(srv any, s grpc.ServerStream) error {
+				return srv.(Service).Upload(s)
 			}},
 		},
 	}

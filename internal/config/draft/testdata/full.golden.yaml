@@ -343,6 +343,8 @@ hosts:
 #  packages: []
 #  # selinux sets the mode on hosts with SELinux: permissive (default), enforcing, or leave to keep the current mode. Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
 #  selinux: "permissive"
+#  # shareBundle lets hosts fetch the bundle from each other during a run, on port 10275/tcp, so that the workstation uploads it only once; true by default. If it is false, or the port is blocked, the workstation uploads to every host.
+#  shareBundle: true
 #  # swap allows swap to stay enabled; false by default. Otherwise, swap is disabled, including after reboots.
 #  swap: false
 #  # sysctls are set in addition to Kubewright's kernel parameters, and override those with the same name. An empty value leaves a parameter unmanaged. fs.nr_open must be at least openFiles.
