@@ -101,10 +101,12 @@ func TestCluster(t *testing.T) {
 	o.checkPortConflict(t)
 	saved := filepath.Join(o.dir, "saved.plan")
 	said := o.must(t, "plan", "-o", saved)
+	traffic := o.traffic(t)
 	made := o.run(t, "apply", "--yes", saved)
 	if made.code != 0 {
 		t.Fatalf("apply exits with %d and says:\n%s%s", made.code, made.stdout, made.stderr)
 	}
+	o.checkSharing(t, traffic, made)
 	o.ready(t)
 	running := map[string]string{}
 	for _, m := range names {
