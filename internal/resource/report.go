@@ -1,9 +1,12 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 )
 
 // Report collects information for users, without comparing it to a desired state. Like a resource, it is sent to the
@@ -33,10 +36,31 @@ func (f *Found) Add(id ID, value any, err error) {
 			return
 		}
 	}
+	f.fail(id.String(), err.Error())
+}
+
+// Fit replaces the largest results with errors until the others have at most limit bytes, so that one large result
+// does not keep the others from being sent.
+func (f *Found) Fit(limit int) {
+	total := 0
+	for _, value := range f.Values {
+		total += len(value)
+	}
+	for total > limit {
+		largest := slices.MaxFunc(slices.Sorted(maps.Keys(f.Values)),
+			func(a, b string) int { return cmp.Compare(len(f.Values[a]), len(f.Values[b])) })
+		size := len(f.Values[largest])
+		delete(f.Values, largest)
+		f.fail(largest, fmt.Sprintf("the result has %d bytes, which is too much to send to the workstation", size))
+		total -= size
+	}
+}
+
+func (f *Found) fail(id, why string) {
 	if f.Failed == nil {
 		f.Failed = map[string]string{}
 	}
-	f.Failed[id.String()] = err.Error()
+	f.Failed[id] = why
 }
 
 // Get decodes the result of a report. If there is no usable result, it returns the reason.

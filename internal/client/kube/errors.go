@@ -51,7 +51,7 @@ func BudgetCause(err error) string {
 }
 
 // IsTransient reports whether retrying may help: no server responds, the server is temporarily unable to serve the
-// request, or a prerequisite does not exist yet.
+// request, a list has expired, or a prerequisite does not exist yet.
 func IsTransient(err error) bool {
 	// A full etcd stays full until its alarm is disarmed.
 	if errors.Is(err, context.Canceled) || err != nil && strings.Contains(err.Error(), "database space exceeded") {
@@ -61,8 +61,9 @@ func IsTransient(err error) bool {
 		return true
 	}
 	code := status(err)
-	return code == http.StatusNotFound || code == http.StatusConflict || code == http.StatusTooManyRequests ||
-		code >= http.StatusInternalServerError || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
+	return code == http.StatusNotFound || code == http.StatusConflict || code == http.StatusGone ||
+		code == http.StatusTooManyRequests || code >= http.StatusInternalServerError ||
+		apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 }
 
 // QuotesObject reports whether the API's message may quote the submitted object, because the server could not parse it

@@ -41,6 +41,8 @@ type Client struct {
 	http    *http.Client
 	rest    *rest.RESTClient
 	dynamic *dynamic.DynamicClient
+	// reader reads typed objects and lists. Unlike rest, it decodes protobuf.
+	reader *rest.RESTClient
 	// lost is set after a server failure, so that the Pool switches to another server.
 	lost       atomic.Bool
 	events     eventCache
@@ -68,7 +70,12 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
-	return &Client{Server: server, http: h, rest: r, dynamic: dynamic.New(r)}, nil
+	cfg.GroupVersion, cfg.NegotiatedSerializer = new(corev1.SchemeGroupVersion), readCodecs()
+	reader, err := rest.RESTClientForConfigAndClient(cfg, h)
+	if err != nil {
+		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
+	}
+	return &Client{Server: server, http: h, rest: r, dynamic: dynamic.New(r), reader: reader}, nil
 }
 
 // config parses a kubeconfig.
@@ -84,6 +91,7 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 	}
 	cfg.QPS = -1 // no rate limit: a host requests only a few dozen objects
 	cfg.Timeout = requestTime
+	cfg.DisableCompression = true // on a local network, compressing a large list takes longer than sending it
 	cfg.UserAgent = FieldManager
 	cfg.WarningHandler = rest.NoWarnings{}
 	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from
@@ -153,49 +161,6 @@ func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch [
 	}
 	return c.result(api.Patch(ctx, r.Name, kind, patch, metav1.PatchOptions{FieldManager: FieldManager},
 		subresources...))
-}
-
-// List returns the objects of a kind that match a label selector ("a=b,c=d"). An empty namespace selects all
-// namespaces.
-func (c *Client) List(ctx context.Context, of Ref, labels string) ([]unstructured.Unstructured, error) {
-	return c.list(ctx, of, metav1.ListOptions{LabelSelector: labels})
-}
-
-// ListCached is like List, but reads from the API server's cache.
-func (c *Client) ListCached(ctx context.Context, of Ref, labels string) ([]unstructured.Unstructured, error) {
-	return c.list(ctx, of, metav1.ListOptions{LabelSelector: labels, ResourceVersion: cached})
-}
-
-// Each calls do for every object of a kind. It lists them in pages, because there may be very many.
-func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
-	api, err := c.resource(ctx, of)
-	if err != nil {
-		return err
-	}
-	for o := (metav1.ListOptions{Limit: pageSize}); ; {
-		l, err := api.List(ctx, o)
-		if err != nil {
-			return c.noteFailure(err)
-		}
-		for i := range l.Items {
-			do(&l.Items[i])
-		}
-		if o.Continue = l.GetContinue(); o.Continue == "" {
-			return nil
-		}
-	}
-}
-
-func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unstructured.Unstructured, error) {
-	api, err := c.resource(ctx, of)
-	if err != nil {
-		return nil, err
-	}
-	l, err := api.List(ctx, o)
-	if err != nil {
-		return nil, c.noteFailure(err)
-	}
-	return l.Items, nil
 }
 
 // Log returns the last lines of a container's log, or of the log from before its last restart if previous is set.
@@ -325,7 +290,7 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 	return c.noteFailure(err)
 }
 
-// resource returns the dynamic client for a kind. For lists, an empty namespace selects all namespaces.
+// resource returns the dynamic client for a kind.
 func (c *Client) resource(ctx context.Context, r Ref) (dynamic.ResourceInterface, error) {
 	k, err := c.kindOf(ctx, r)
 	if err != nil {

@@ -3,13 +3,10 @@ package kube
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/json"
-	"k8s.io/client-go/rest"
 )
 
 // Freshness tells whether a read may return stale objects.
@@ -26,56 +23,48 @@ const (
 // cached is the resource version that accepts any version (Kubernetes API concepts, "Resource versions").
 const cached = "0"
 
-func (f Freshness) resourceVersion() string {
-	if f == Cached {
-		return cached
-	}
-	return ""
-}
-
-// pageSize is the number of objects per page, as in kubectl.
-const pageSize = 500
-
 // Node reads a Node.
 func (c *Client) Node(ctx context.Context, name string, f Freshness) (*corev1.Node, error) {
 	return get[corev1.Node](ctx, c, NodeRef(name), f)
 }
 
-// Nodes returns all Nodes.
+// Nodes returns all Nodes, without their managed fields and images, which make up most of their size.
 func (c *Client) Nodes(ctx context.Context, f Freshness) ([]*corev1.Node, error) {
-	l, err := list[corev1.Node](ctx, c, NodeRef(""), metav1.ListOptions{ResourceVersion: f.resourceVersion()})
-	return l.Items, err
+	return collect(ctx, c, NodeRef(""), Query{Read: f}, func(n *corev1.Node) *corev1.Node {
+		n.ManagedFields, n.Status.Images = nil, nil
+		return n
+	})
 }
 
-// EachNode calls do for the Nodes that match a field selector, which may be empty. It lists them in pages.
+// EachNode calls do for the Nodes that match a field selector, which may be empty.
 func (c *Client) EachNode(ctx context.Context, fields string, do func(*corev1.Node)) error {
-	return each(ctx, c, NodeRef(""), fields, do)
+	return Visit(ctx, c, NodeRef(""), Query{Fields: fields}, do)
 }
 
-// Pods returns the Pods in a namespace that match a label selector ("a=b,c=d").
+// Pods returns the Pods in a namespace that match a label selector ("a=b,c=d"), without their managed fields.
 func (c *Client) Pods(ctx context.Context, namespace, labels string, f Freshness) ([]*corev1.Pod, error) {
-	l, err := list[corev1.Pod](ctx, c, PodRef(namespace, ""),
-		metav1.ListOptions{LabelSelector: labels, ResourceVersion: f.resourceVersion()})
-	return l.Items, err
+	return collect(ctx, c, PodRef(namespace, ""), Query{Labels: labels, Read: f}, withoutManagedFields[*corev1.Pod])
 }
 
-// PodsOn returns the Pods of all namespaces that are bound to a node. The server filters them, because a cluster may
-// have a hundred thousand others.
+// PodsOn is like Pods for the Pods of all namespaces that are bound to a node. API servers have an index for this.
 func (c *Client) PodsOn(ctx context.Context, node string) ([]*corev1.Pod, error) {
-	l, err := list[corev1.Pod](ctx, c, PodRef("", ""), metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
-	return l.Items, err
+	return collect(ctx, c, PodRef("", ""), Query{Fields: "spec.nodeName=" + node}, withoutManagedFields[*corev1.Pod])
 }
 
 // EachPod is like EachNode for the Pods of all namespaces. A field selector looks like "status.phase=Running".
 func (c *Client) EachPod(ctx context.Context, fields string, do func(*corev1.Pod)) error {
-	return each(ctx, c, PodRef("", ""), fields, do)
+	return Visit(ctx, c, PodRef("", ""), Query{Fields: fields}, do)
 }
 
-// Budgets returns the PodDisruptionBudgets of all namespaces.
+// Budgets returns the PodDisruptionBudgets of all namespaces, without their managed fields.
 func (c *Client) Budgets(ctx context.Context) ([]*policyv1.PodDisruptionBudget, error) {
-	l, err := list[policyv1.PodDisruptionBudget](ctx, c, Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		metav1.ListOptions{})
-	return l.Items, err
+	return collect(ctx, c, Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"}, Query{},
+		withoutManagedFields[*policyv1.PodDisruptionBudget])
+}
+
+func withoutManagedFields[T metav1.Object](object T) T {
+	object.SetManagedFields(nil)
+	return object
 }
 
 // ConfigMap reads a ConfigMap.
@@ -83,90 +72,30 @@ func (c *Client) ConfigMap(ctx context.Context, namespace, name string) (*corev1
 	return get[corev1.ConfigMap](ctx, c, Ref{"v1", "ConfigMap", namespace, name}, Current)
 }
 
-// EachConfigMap is like EachNode for the ConfigMaps of all namespaces.
-func (c *Client) EachConfigMap(ctx context.Context, fields string, do func(*corev1.ConfigMap)) error {
-	return each(ctx, c, Ref{APIVersion: "v1", Kind: "ConfigMap"}, fields, do)
-}
-
 // Secret reads a Secret.
 func (c *Client) Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 	return get[corev1.Secret](ctx, c, Ref{"v1", "Secret", namespace, name}, Current)
 }
 
-// EachSecret is like EachNode for the Secrets of all namespaces.
-func (c *Client) EachSecret(ctx context.Context, fields string, do func(*corev1.Secret)) error {
-	return each(ctx, c, Ref{APIVersion: "v1", Kind: "Secret"}, fields, do)
+// Read decodes an object into T, which needs only the fields that the caller uses.
+func Read[T any](ctx context.Context, c *Client, r Ref) (*T, error) {
+	return get[T](ctx, c, r, Current)
 }
 
 func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) {
 	if r.Name == "" { // the server would respond with a list
 		return nil, fmt.Errorf("cannot read a %s without a name", r.Kind)
 	}
-	var object T
-	if err := c.read(ctx, r, metav1.ListOptions{ResourceVersion: f.resourceVersion()}, &object); err != nil {
+	request, err := c.request(ctx, r)
+	if err != nil {
 		return nil, err
 	}
+	if f == Cached {
+		request.Param("resourceVersion", cached)
+	}
+	var object T
+	if err := readJSON(ctx, request, acceptJSON, &object); err != nil {
+		return nil, c.noteFailure(err)
+	}
 	return &object, nil
-}
-
-// page is the response to a list request. Its items have no apiVersion or kind.
-type page[T any] struct {
-	Metadata metav1.ListMeta `json:"metadata"`
-	Items    []*T            `json:"items"`
-}
-
-func list[T any](ctx context.Context, c *Client, of Ref, o metav1.ListOptions) (page[T], error) {
-	var p page[T]
-	if err := c.read(ctx, of, o, &p); err != nil {
-		return page[T]{}, err
-	}
-	return p, nil
-}
-
-func each[T any](ctx context.Context, c *Client, of Ref, fields string, do func(*T)) error {
-	for o := (metav1.ListOptions{Limit: pageSize, FieldSelector: fields}); ; {
-		p, err := list[T](ctx, c, of, o)
-		if err != nil {
-			return err
-		}
-		for _, item := range p.Items {
-			do(item)
-		}
-		if o.Continue = p.Metadata.Continue; o.Continue == "" {
-			return nil
-		}
-	}
-}
-
-// read decodes an object or a list straight from the response. Converting it from an unstructured object would cost
-// more, and client-go's typed clients would link every API group into the agent.
-func (c *Client) read(ctx context.Context, r Ref, o metav1.ListOptions, into any) error {
-	k, err := c.kindOf(ctx, r)
-	if err != nil {
-		return err
-	}
-	request := c.rest.Get().AbsPath(apiPath(k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
-		Resource(k.Plural).SetHeader("Accept", "application/json")
-	if r.Name != "" {
-		request.Name(r.Name)
-	}
-	setOptions(request, o)
-	result := request.Do(ctx)
-	if err := result.Error(); err != nil {
-		return c.noteFailure(err)
-	}
-	body, _ := result.Raw() // the error was checked above
-	return c.noteFailure(json.Unmarshal(body, into))
-}
-
-func setOptions(request *rest.Request, o metav1.ListOptions) {
-	for name, value := range map[string]string{"labelSelector": o.LabelSelector, "fieldSelector": o.FieldSelector,
-		"resourceVersion": o.ResourceVersion, "continue": o.Continue} {
-		if value != "" {
-			request.Param(name, value)
-		}
-	}
-	if o.Limit > 0 {
-		request.Param("limit", strconv.FormatInt(o.Limit, 10))
-	}
 }

@@ -34,8 +34,9 @@ func TestTypedReadsSelectOnTheServer(t *testing.T) {
 	want := []string{
 		"GET /api/v1/nodes/m1?resourceVersion=0&timeout=15s",
 		"GET /api/v1/nodes/m2?timeout=15s",
-		"GET /api/v1/namespaces/a/pods?labelSelector=app%3Dx&resourceVersion=0&timeout=15s",
-		"GET /apis/policy/v1/poddisruptionbudgets?timeout=15s",
+		"GET /api/v1/namespaces/a/pods?labelSelector=app%3Dx&limit=500&resourceVersion=1&" +
+			"resourceVersionMatch=NotOlderThan&timeout=15s",
+		"GET /apis/policy/v1/poddisruptionbudgets?limit=500&timeout=15s",
 	}
 	if got := a.Requests(); !slices.Equal(got, want) {
 		t.Errorf("requests = %q, want %q", got, want)

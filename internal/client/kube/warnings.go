@@ -6,12 +6,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const (
-	// maxEventPages limits the Warning events that are read from a namespace to 2,000.
-	maxEventPages = 4
+	// maxWarnings is the number of Warning events that are read from a namespace.
+	maxWarnings = 2000
 	// A list of events that took longer than slowEvents is reused for eventReuse. API servers do not cache events, so
 	// each list reads all events of the namespace from etcd, and waits poll several times a second.
 	slowEvents, eventReuse = 200 * time.Millisecond, 10 * time.Second
@@ -37,14 +36,10 @@ func (c *Client) warnings(ctx context.Context, namespace string) []*corev1.Event
 		return l.events
 	}
 	var events []*corev1.Event
-	o := metav1.ListOptions{Limit: pageSize, FieldSelector: "type=" + corev1.EventTypeWarning}
-	for range maxEventPages {
-		p, err := list[corev1.Event](ctx, c, Ref{APIVersion: "v1", Kind: "Event", Namespace: namespace}, o)
-		events = append(events, p.Items...)
-		if o.Continue = p.Metadata.Continue; err != nil || o.Continue == "" {
-			break
-		}
-	}
+	q := Query{Fields: "type=" + corev1.EventTypeWarning, Limit: maxWarnings}
+	// Events only add detail to a known problem, so a part of them is better than none.
+	_ = Visit(ctx, c, Ref{APIVersion: "v1", Kind: "Event", Namespace: namespace}, q,
+		func(e *corev1.Event) { events = append(events, withoutManagedFields(e)) })
 	if time.Since(start) > slowEvents {
 		if c.events.lists == nil {
 			c.events.lists = map[string]eventList{}

@@ -187,5 +187,6 @@ func (a *server) Look(ctx context.Context, r *protocol.LookRequest) (*protocol.L
 		})
 	}
 	looking.Wait()
+	reply.Found.Fit(protocol.MaxMessage - 1<<20) // leaves room for IDs and errors
 	return &reply, ctx.Err()
 }

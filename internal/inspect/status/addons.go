@@ -17,6 +17,10 @@ func (v *statusData) addAddonFindings(f *findingList, s Status) {
 		}
 	}
 	v.addCSRFindings(f, s.Requests)
+	if why := v.api.Failed[kubeapi.RequestsReport{}.ID().String()]; why != "" && v.apiHost != "" {
+		f.warnWithKind(plan.KindNotChecked, "", "could not check certificate signing requests: "+why,
+			"Run \"kubectl get csr\" to see which requests are pending")
+	}
 }
 
 // addonRemedy suggests apply only if none of the earlier findings would block it.

@@ -62,17 +62,9 @@ func (v *statusData) checkReports(api kubeapi.API) []resource.Report {
 	for _, e := range v.elections() {
 		leases.Elections = append(leases.Elections, e.Election)
 	}
-	pods := kubehealth.PodsReport{API: api}
-	var nodes []string
-	for _, n := range v.apiNodes() {
-		nodes = append(nodes, n.Name)
-	}
-	if len(nodes) > maxProbedNodes {
-		pods.Nodes = sampleNodes(nodes, nil, int(v.now.Unix()))
-	}
 	return []resource.Report{
-		leases, kubehealth.AdmissionReport{API: api, Workloads: v.ownWorkloads()}, pods,
-		kubehealth.WorkloadsReport{API: api}, kubehealth.WebhooksReport{API: api},
+		leases, kubehealth.AdmissionReport{API: api, Workloads: v.ownWorkloads()},
+		kubehealth.PodsReport{API: api}, kubehealth.WorkloadsReport{API: api}, kubehealth.WebhooksReport{API: api},
 		kubehealth.ConversionsReport{API: api}, kubehealth.APIServicesReport{API: api},
 		kubehealth.NamespacesReport{API: api},
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -22,4 +23,10 @@ func TestWhyRequestsArePending(t *testing.T) {
 		w.requests = []kubeapi.RequestFound{r, r}
 		w.findsOnly(t, true, want...)
 	}
+}
+
+func TestUnreadRequestsAreReported(t *testing.T) {
+	w := newWorld(t)
+	w.api.Add(kubeapi.RequestsReport{}.ID(), nil, errors.New("timed out"))
+	w.findsOnly(t, true, "could not check certificate signing requests: timed out")
 }

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -90,11 +89,14 @@ func (v *statusData) nodes() []NodeStatus {
 		why = v.api.Get(kubenode.NodesReport{}.ID(), &known)
 	}
 	list := []NodeStatus{}
-	of := map[string]bool{}
+	of, index := map[string]bool{}, map[string]int{}
+	for i, n := range known {
+		index[n.Name] = i
+	}
 	for _, h := range v.cluster.Nodes() {
 		of[h.Name] = true
 		s := NodeStatus{Name: h.Name, State: Unknown, Why: why, Address: h.Address, Roles: roleNames(h)}
-		if i := slices.IndexFunc(known, func(n kubenode.NodeFound) bool { return n.Name == h.Name }); i >= 0 {
+		if i, registered := index[h.Name]; registered {
 			s.read(known[i])
 		} else if why == "" {
 			s.State, s.Why = Unhealthy, unregistered

@@ -28,7 +28,7 @@ func (c *checker) addPodFindings() (unchecked string) {
 		}
 	}
 	addEach(c, plan.KindPodAddress, "addresses are shared by several Pods", shared, c.addSharedAddressFinding)
-	return c.pods.EventsError
+	return c.pods.Incomplete
 }
 
 // stuckText names the example of some stuck Pods, and counts the rest.

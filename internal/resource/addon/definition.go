@@ -64,7 +64,8 @@ func DefinitionsComponent(component string) string { return component + "-defini
 // them over.
 func releaseDefinitions(ctx context.Context, c *kube.Client, component string) error {
 	r := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}
-	list, err := c.List(ctx, r, kubeapi.ComponentLabel+"="+DefinitionsComponent(component))
+	labeled := kube.Query{Labels: kubeapi.ComponentLabel + "=" + DefinitionsComponent(component)}
+	list, err := c.ListMetadata(ctx, r, labeled)
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the CustomResourceDefinitions of %s: %w", component, err))
 	}

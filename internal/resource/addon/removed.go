@@ -86,8 +86,8 @@ func (k Removed) clusterRoles(ctx context.Context, env *resource.Env) (map[strin
 		components = append(components, a.Component)
 	}
 	of := kube.Ref{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole"}
-	list, err := c.List(ctx, of, fmt.Sprintf("%s=%s,%s in (%s)", kubeapi.ManagedByLabel, kubeapi.ManagedBy,
-		kubeapi.ComponentLabel, strings.Join(components, ",")))
+	list, err := c.ListMetadata(ctx, of, kube.Query{Labels: fmt.Sprintf("%s=%s,%s in (%s)", kubeapi.ManagedByLabel,
+		kubeapi.ManagedBy, kubeapi.ComponentLabel, strings.Join(components, ","))})
 	if err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing the ClusterRoles of add-ons: %w", err))
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
@@ -171,7 +172,7 @@ func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (stri
 			kind := kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}
 			if _, checked := missing[kind]; !checked {
 				// Unlike Client.Kind, a list is not answered from a cache.
-				_, err := c.ListMetadata(ctx, kind, kube.Query{PageSize: 1, MaxPages: 1})
+				_, err := kube.First[metav1.PartialObjectMetadata](ctx, c, kind, kube.Query{})
 				missing[kind] = kube.IsNotFound(err)
 			}
 			unserved = unserved && missing[kind]

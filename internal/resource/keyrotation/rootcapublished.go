@@ -49,7 +49,8 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 		return kubeapi.RetryProbe(ctx, err)
 	}
 	published := map[string]bool{}
-	if err := c.EachConfigMap(ctx, "metadata.name="+rootCAName, func(m *corev1.ConfigMap) {
+	named := kube.Query{Fields: "metadata.name=" + rootCAName}
+	if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, named, func(m *corev1.ConfigMap) {
 		published[m.Namespace] = bundleHasAll(m.Data["ca.crt"], p.Certificates)
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)

@@ -93,7 +93,8 @@ func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*core
 		return nil, errors.New("no key ID is given, so every token would count as old")
 	}
 	var old []*corev1.Secret
-	err := c.EachSecret(ctx, "type="+string(corev1.SecretTypeServiceAccountToken), func(s *corev1.Secret) {
+	tokens := kube.Query{Fields: "type=" + string(corev1.SecretTypeServiceAccountToken)}
+	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret"}, tokens, func(s *corev1.Secret) {
 		if signedByOtherKey(string(s.Data["token"]), keyID) {
 			s.Data = nil
 			old = append(old, s)

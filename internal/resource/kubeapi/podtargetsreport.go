@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -51,21 +50,22 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil {
 		return nil, err
 	}
-	policies, err := c.ListCached(ctx, kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}, "")
-	if err != nil {
-		return nil, MarkTransient(err)
-	}
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
-	for _, p := range policies {
-		found.Policies = append(found.Policies, kube.NameOf(&p))
-		if p.GetNamespace() == metav1.NamespaceSystem {
+	policies := kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}
+	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
+		found.Policies = append(found.Policies, kube.NameOf(p))
+		if p.Namespace == metav1.NamespaceSystem {
 			labels = []string{dnsPods} // a policy may block all other Pods
 		}
-		if limitsEgress(&p) && !slices.Contains(found.Restricted, p.GetNamespace()) {
-			found.Restricted = append(found.Restricted, p.GetNamespace())
+		if slices.Contains(p.Spec.PolicyTypes, "Egress") {
+			found.Restricted = append(found.Restricted, p.Namespace)
 		}
+	}); err != nil {
+		return nil, MarkTransient(err)
 	}
+	slices.Sort(found.Restricted)
+	found.Restricted = slices.Compact(found.Restricted)
 	slices.Sort(found.Policies)
 	for _, l := range labels {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, l, kube.Current)
@@ -81,10 +81,12 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	return found, nil
 }
 
-// limitsEgress reports whether a NetworkPolicy restricts egress.
-func limitsEgress(p *unstructured.Unstructured) bool {
-	types, _, _ := unstructured.NestedStringSlice(p.Object, "spec", "policyTypes")
-	return slices.Contains(types, "Egress")
+// networkPolicy holds the fields of a NetworkPolicy that the report reads.
+type networkPolicy struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Spec              struct {
+		PolicyTypes []string `json:"policyTypes"`
+	} `json:"spec"`
 }
 
 // podTarget returns the addresses on which a Pod listens. It returns none if the Pod is not ready or uses the host

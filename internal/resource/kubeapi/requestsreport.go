@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ type RequestFound struct {
 	SANs []string `json:"sans,omitempty"`
 }
 
+// maxPendingRequests limits the result to about 10 MB. A kubelet without approval adds a request every 15 minutes.
+const maxPendingRequests = 50_000
+
 // ID is the same on every host.
 func (r RequestsReport) ID() resource.ID {
 	return resource.ID{Kind: "certificate-requests", Name: "cluster"}
@@ -43,19 +47,24 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.List(ctx, kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}, "")
-	if err != nil {
-		return nil, MarkTransient(err)
-	}
-	found := []RequestFound{}
-	for _, u := range list {
+	found, pending := []RequestFound{}, 0
+	requests := kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}
+	if err := c.Each(ctx, requests, func(u *unstructured.Unstructured) {
 		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) > 0 {
-			continue // approved, denied or failed
+			return // approved, denied or failed
 		}
-		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(&u)}
+		if pending++; pending > maxPendingRequests {
+			return
+		}
+		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(u)}
 		f.Signer, _, _ = unstructured.NestedString(u.Object, "spec", "signerName")
 		f.User, _, _ = unstructured.NestedString(u.Object, "spec", "username")
 		found = append(found, f)
+	}); err != nil {
+		return nil, MarkTransient(err)
+	}
+	if pending > maxPendingRequests {
+		return nil, fmt.Errorf("%d are pending, which exceeds the limit of %d", pending, maxPendingRequests)
 	}
 	slices.SortFunc(found, func(a, b RequestFound) int { return strings.Compare(a.Name, b.Name) })
 	return found, nil

@@ -1,12 +1,15 @@
 package kubehealth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -32,25 +35,30 @@ const (
 	maxSharedAddresses = 50
 )
 
-// sharedAddresses returns the addresses of more than one Pod. A Pod's status keeps its address after the Pod has
-// finished or lost its sandbox, so those Pods do not count.
-func sharedAddresses(pods []*corev1.Pod) []SharedAddress {
-	users := map[string][]PodOnNode{}
-	for _, p := range pods {
-		finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if p.Spec.HostNetwork || p.DeletionTimestamp != nil || finished || lacksSandbox(p) {
-			continue
-		}
-		for _, ip := range p.Status.PodIPs {
-			if pod := (PodOnNode{p.Namespace, p.Name, p.Spec.NodeName}); !slices.Contains(users[ip.IP], pod) {
-				users[ip.IP] = append(users[ip.IP], pod)
-			}
-		}
+// addressUsers holds the Pods that use each address.
+type addressUsers map[string][]PodOnNode
+
+// add records a Pod's addresses. A Pod's status keeps its address after the Pod has finished or lost its sandbox, so
+// those Pods do not count.
+func (users addressUsers) add(p *corev1.Pod) {
+	finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+	if p.Spec.HostNetwork || p.DeletionTimestamp != nil || finished || lacksSandbox(p) {
+		return
 	}
+	for _, ip := range p.Status.PodIPs {
+		users[ip.IP] = append(users[ip.IP], PodOnNode{p.Namespace, p.Name, p.Spec.NodeName})
+	}
+}
+
+// shared returns the addresses of more than one Pod.
+func (users addressUsers) shared() []SharedAddress {
 	var shared []SharedAddress
 	for _, address := range slices.Sorted(maps.Keys(users)) {
 		if len(users[address]) > 1 && len(shared) < maxSharedAddresses {
-			shared = append(shared, SharedAddress{address, users[address]})
+			pods := slices.SortedFunc(slices.Values(users[address]), func(a, b PodOnNode) int {
+				return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+			})
+			shared = append(shared, SharedAddress{address, pods})
 		}
 	}
 	return shared
@@ -65,17 +73,32 @@ func confirmShared(ctx context.Context, c *kube.Client, suspected []SharedAddres
 	if err := pause(ctx, statusLag); err != nil {
 		return nil, err
 	}
-	var pods []*corev1.Pod
+	suspects := map[PodOnNode]bool{}
 	for _, s := range suspected {
 		for _, p := range s.Pods {
+			suspects[p] = true
+		}
+	}
+	var mu sync.Mutex
+	users := addressUsers{}
+	var g errgroup.Group
+	g.SetLimit(maxRequests)
+	for p := range suspects {
+		g.Go(func() error {
 			ref := coreRef("Pod", p.Namespace, p.Name)
 			switch pod, err := kube.Read[corev1.Pod](ctx, c, ref); {
 			case err == nil:
-				pods = append(pods, pod)
+				mu.Lock()
+				defer mu.Unlock()
+				users.add(pod)
 			case !kube.IsNotFound(err):
-				return nil, fmt.Errorf("reading %s: %w", ref, err)
+				return fmt.Errorf("reading %s: %w", ref, err)
 			}
-		}
+			return nil
+		})
 	}
-	return sharedAddresses(pods), nil
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	return users.shared(), nil
 }

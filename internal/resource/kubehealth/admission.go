@@ -108,13 +108,13 @@ func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 		if len(names) == maxSampleNamespaces || !h.failsClosed() || !h.hasRuleFor(CreatePods) || selector.Empty() {
 			continue
 		}
-		q := kube.Query{Labels: selector.String(), Fields: "status.phase=Active", PageSize: 1, MaxPages: 1}
-		if err := kube.Visit(ctx, c, coreRef("Namespace", "", ""), q, func(n *corev1.Namespace) {
-			if !slices.Contains(names, n.Name) {
-				names = append(names, n.Name)
-			}
-		}); err != nil {
+		q := kube.Query{Labels: selector.String(), Fields: "status.phase=Active"}
+		n, err := kube.First[corev1.Namespace](ctx, c, coreRef("Namespace", "", ""), q)
+		if err != nil {
 			return nil, fmt.Errorf("listing the namespaces of webhook %s: %w", h.Name, err)
+		}
+		if n != nil && !slices.Contains(names, n.Name) {
+			names = append(names, n.Name)
 		}
 	}
 	return names, nil

@@ -19,14 +19,15 @@ type failure struct {
 	message string
 }
 
-// maxEventPages limits the events that are read for one reason to 10,000.
-const maxEventPages = 20
+// maxEvents is the number of events that are read for one reason.
+const maxEvents = 10_000
 
-// readFailures returns the Warning events with the given reasons, by the UID of their object.
+// readFailures returns the Warning events with the given reasons, by the UID of their object. With an error, it
+// returns those that it has read.
 func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[types.UID]failure, error) {
 	failures := map[types.UID]failure{}
 	for _, reason := range reasons {
-		q := kube.Query{Fields: "type=Warning,reason=" + reason, MaxPages: maxEventPages}
+		q := kube.Query{Fields: "type=Warning,reason=" + reason, Limit: maxEvents}
 		if err := kube.Visit(ctx, c, coreRef("Event", "", ""), q, func(e *corev1.Event) {
 			f, known := failures[e.InvolvedObject.UID]
 			if !known || e.FirstTimestamp.Time.Before(f.first) {
@@ -38,7 +39,7 @@ func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[t
 			}
 			failures[e.InvolvedObject.UID] = f
 		}); err != nil {
-			return nil, fmt.Errorf("listing %s events: %w", reason, err)
+			return failures, fmt.Errorf("listing %s events: %w", reason, err)
 		}
 	}
 	return failures, nil

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -19,9 +18,6 @@ import (
 // Pods. It omits Pods that wait for a reason of their own, such as a mistyped image or a missing volume.
 type PodsReport struct {
 	API kubeapi.API `json:"api"`
-	// Nodes limits the running Pods that are read to those on these nodes. If it is empty, all are read. Pending Pods
-	// are read on all nodes.
-	Nodes []string `json:"nodes,omitempty"`
 }
 
 // Pods is the result of PodsReport.
@@ -30,8 +26,8 @@ type Pods struct {
 	Unscheduled StuckPods `json:"unscheduled,omitzero"`
 	// StartFailures is sorted by node.
 	StartFailures []StartFailure `json:"startFailures,omitempty"`
-	// EventsError is the reason why the events of Pods without a sandbox could not be read.
-	EventsError string `json:"eventsError,omitempty"`
+	// Incomplete is the reason why StartFailures may lack entries, for example because events could not be read.
+	Incomplete string `json:"incomplete,omitempty"`
 	// Shared is sorted by address.
 	Shared []SharedAddress `json:"shared,omitempty"`
 }
@@ -52,8 +48,8 @@ func (s *StuckPods) add(p *corev1.Pod, message string) {
 }
 
 const (
-	// maxPendingPages limits the pending Pods that are read in a large cluster to 5,000.
-	maxPendingPages = 10
+	// maxStartingPods is the number of Pods that are kept in memory because they have not started.
+	maxStartingPods = 10_000
 	// eventsTime is the time limit for reading events, which may be stored in another etcd cluster.
 	eventsTime = 8 * time.Second
 )
@@ -61,65 +57,71 @@ const (
 // ID is the same on every host.
 func (PodsReport) ID() resource.ID { return resource.ID{Kind: "stuck-pods", Name: "cluster"} }
 
-// Look reads events only if a Pod has no sandbox.
+// Look reads all Pods that have not finished. It reads events only if a Pod has no sandbox.
 func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime+eventsTime, func(ctx context.Context, c *kube.Client) (Pods, error) {
-		pods, err := r.list(ctx, c)
+		s := newPodSurvey(env.Kernel.Now())
+		if err := c.EachPod(ctx, "status.phase!=Succeeded,status.phase!=Failed", s.add); err != nil {
+			return Pods{}, fmt.Errorf("listing Pods: %w", err)
+		}
+		shared, err := confirmShared(ctx, c, s.addresses.shared())
 		if err != nil {
 			return Pods{}, err
 		}
-		now := env.Kernel.Now()
-		result := Pods{Unscheduled: unscheduled(pods, now)}
-		if result.Shared, err = confirmShared(ctx, c, sharedAddresses(pods)); err != nil {
-			return Pods{}, err
+		result := Pods{Unscheduled: s.scheduling.unscheduled(), Shared: shared}
+		if s.skipped > 0 {
+			result.Incomplete = fmt.Sprintf("%d Pods have not started, and only %d of them were examined",
+				len(s.starting)+s.skipped, len(s.starting))
 		}
-		starts := newStartAnalysis(pods, now)
-		if slices.ContainsFunc(pods, lacksSandbox) {
+		if slices.ContainsFunc(s.starting, lacksSandbox) {
 			limited, cancel := context.WithTimeout(ctx, eventsTime)
 			defer cancel()
-			starts.sandboxes, err = readFailures(limited, c, sandboxFailureReasons()...)
+			s.starts.sandboxes, err = readFailures(limited, c, sandboxFailureReasons()...)
 			if err == nil {
-				starts.hung, err = starts.findHung(limited, c, pods)
+				s.starts.hung, err = s.starts.findHung(limited, c, s.starting)
 			}
 			if err != nil {
-				result.EventsError = kube.OneLine(err.Error())
+				result.Incomplete = kube.OneLine(err.Error())
 			}
 		}
-		result.StartFailures = starts.failures(pods)
+		result.StartFailures = s.starts.failures(s.starting)
 		return result, nil
 	})
 }
 
-// list returns the Pods that have not finished and are not being deleted.
-func (r PodsReport) list(ctx context.Context, c *kube.Client) ([]*corev1.Pod, error) {
-	queries := []kube.Query{{Fields: "status.phase!=Succeeded,status.phase!=Failed"}}
-	if len(r.Nodes) > 0 {
-		queries = []kube.Query{{Fields: "status.phase=Pending", MaxPages: maxPendingPages}}
-		for _, node := range r.Nodes { // API servers have an index of Pods by node
-			queries = append(queries, kube.Query{Fields: "spec.nodeName=" + node + ",status.phase=Running"})
+// podSurvey summarizes Pods one at a time. Of a Pod that has started, it keeps only the name and the addresses.
+type podSurvey struct {
+	scheduling scheduling
+	addresses  addressUsers
+	starts     startAnalysis
+	// starting holds the Pods that may be stuck on their nodes. skipped counts those beyond maxStartingPods.
+	starting []*corev1.Pod
+	skipped  int
+}
+
+func newPodSurvey(now time.Time) *podSurvey {
+	return &podSurvey{scheduling: scheduling{now: now}, addresses: addressUsers{}, starts: newStartAnalysis(now)}
+}
+
+func (s *podSurvey) add(p *corev1.Pod) {
+	if p.DeletionTimestamp != nil {
+		return
+	}
+	s.scheduling.add(p)
+	s.addresses.add(p)
+	s.starts.add(p)
+	switch {
+	case !isStarting(p):
+	case len(s.starting) == maxStartingPods:
+		s.skipped++
+	default:
+		// Drop the largest fields, to save memory.
+		p.ManagedFields, p.Spec.Containers, p.Spec.InitContainers = nil, nil, nil
+		if p.Status.Phase != corev1.PodPending {
+			p.Spec.Volumes = nil
 		}
+		s.starting = append(s.starting, p)
 	}
-	lists := make([][]*corev1.Pod, len(queries))
-	var g errgroup.Group
-	g.SetLimit(maxRequests)
-	for i, q := range queries {
-		g.Go(func() error {
-			return kube.Visit(ctx, c, coreRef("Pod", "", ""), q, func(p *corev1.Pod) {
-				if p.DeletionTimestamp == nil {
-					// Drop the largest fields, to save memory.
-					p.ManagedFields, p.Spec.Containers, p.Spec.InitContainers = nil, nil, nil
-					if p.Status.Phase != corev1.PodPending {
-						p.Spec.Volumes = nil
-					}
-					lists[i] = append(lists[i], p)
-				}
-			})
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return nil, fmt.Errorf("listing Pods: %w", err)
-	}
-	return slices.Concat(lists...), nil
 }
 
 // mayBeHeldBack reports whether the scheduler can keep a Pod out of its queue until a ResourceClaim or the rest of the
@@ -128,30 +130,38 @@ func mayBeHeldBack(p *corev1.Pod) bool {
 	return len(p.Spec.ResourceClaims) > 0 || p.Spec.SchedulingGroup != nil
 }
 
-// unscheduled returns the Pods about which the default scheduler has made no decision, or that it could not bind. It
-// omits the former while the scheduler is working through a backlog.
-func unscheduled(pods []*corev1.Pod, now time.Time) StuckPods {
-	var stuck, failed StuckPods
-	working := false
-	for _, p := range pods {
-		if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; static ||
-			p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
-			continue
-		}
-		c := kube.PodCondition(p, corev1.PodScheduled)
-		switch {
-		case c.Status == corev1.ConditionTrue:
-			working = working || now.Sub(c.LastTransitionTime.Time) < reactionTime
-		case p.Spec.NodeName != "" || now.Sub(p.CreationTimestamp.Time) < reactionTime:
-		case c.Status == "" && !mayBeHeldBack(p):
-			stuck.add(p, "")
-		case c.Reason == corev1.PodReasonSchedulerError && strings.Contains(c.Message, "DefaultBinder"):
-			stuck.add(p, c.Message)
-			failed.add(p, c.Message)
-		}
+// scheduling summarizes the work of the default scheduler.
+type scheduling struct {
+	now time.Time
+	// stuck describes the Pods about which the scheduler has made no decision, and the failed Pods, which it could not
+	// bind.
+	stuck, failed StuckPods
+	// working is set if the scheduler has recently bound a Pod.
+	working bool
+}
+
+func (s *scheduling) add(p *corev1.Pod) {
+	if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; static ||
+		p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
+		return
 	}
-	if working {
-		return failed
+	c := kube.PodCondition(p, corev1.PodScheduled)
+	switch {
+	case c.Status == corev1.ConditionTrue:
+		s.working = s.working || s.now.Sub(c.LastTransitionTime.Time) < reactionTime
+	case p.Spec.NodeName != "" || s.now.Sub(p.CreationTimestamp.Time) < reactionTime:
+	case c.Status == "" && !mayBeHeldBack(p):
+		s.stuck.add(p, "")
+	case c.Reason == corev1.PodReasonSchedulerError && strings.Contains(c.Message, "DefaultBinder"):
+		s.stuck.add(p, c.Message)
+		s.failed.add(p, c.Message)
 	}
-	return stuck
+}
+
+// unscheduled returns the stuck Pods, or only the failed Pods while the scheduler is working through a backlog.
+func (s *scheduling) unscheduled() StuckPods {
+	if s.working {
+		return s.failed
+	}
+	return s.stuck
 }

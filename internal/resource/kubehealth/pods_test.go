@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
@@ -111,7 +114,6 @@ func TestStuckPods(t *testing.T) {
 			a, env, api := kubeapitest.Start(t)
 			c.put(a)
 			equal(t, look[Pods](t, a, env, PodsReport{API: api}), c.want)
-			equal(t, look[Pods](t, a, env, PodsReport{API: api, Nodes: []string{"w1", "w2"}}), c.want)
 		})
 	}
 }
@@ -131,7 +133,20 @@ func TestSharedAddresses(t *testing.T) {
 		return nil
 	})
 	equal(t, look[Pods](t, a, env, PodsReport{API: api}), Pods{
-		Shared:      []SharedAddress{{"10.244.1.2", []PodOnNode{{"ns", "a", "w1"}, {"ns", "b", "w1"}}}},
-		EventsError: "listing FailedCreatePodSandBox events: no etcd",
+		Shared:     []SharedAddress{{"10.244.1.2", []PodOnNode{{"ns", "a", "w1"}, {"ns", "b", "w1"}}}},
+		Incomplete: "listing FailedCreatePodSandBox events: no etcd",
 	})
+}
+
+func TestPodSurveyKeepsOnlyStartingPods(t *testing.T) {
+	s := newPodSurvey(time.Now())
+	for range maxStartingPods + 2 {
+		bound := corev1.PodSpec{NodeName: "w1"}
+		s.add(&corev1.Pod{Spec: bound, Status: corev1.PodStatus{StartTime: &metav1.Time{}}})
+		s.add(&corev1.Pod{})
+		s.add(&corev1.Pod{Spec: bound})
+	}
+	if len(s.starting) != maxStartingPods || s.skipped != 2 {
+		t.Errorf("kept %d Pods and skipped %d", len(s.starting), s.skipped)
+	}
 }

@@ -60,24 +60,33 @@ type startAnalysis struct {
 	running map[string]bool
 }
 
-func newStartAnalysis(pods []*corev1.Pod, now time.Time) startAnalysis {
-	a := startAnalysis{now: now, lastSandbox: map[string]time.Time{}, lastHostPod: map[string]time.Time{},
+func newStartAnalysis(now time.Time) startAnalysis {
+	return startAnalysis{now: now, lastSandbox: map[string]time.Time{}, lastHostPod: map[string]time.Time{},
 		running: map[string]bool{}}
-	for _, p := range pods {
-		times, kind := a.lastSandbox, corev1.PodReadyToStartContainers
-		if p.Spec.HostNetwork {
-			times, kind = a.lastHostPod, corev1.PodReady
-		}
-		if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
-			times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
-		}
-		for _, c := range p.Status.ContainerStatuses {
-			if c.State.Running != nil {
-				a.running[c.Image] = true
-			}
+}
+
+// add records what a Pod shows about its node and its images.
+func (a startAnalysis) add(p *corev1.Pod) {
+	times, kind := a.lastSandbox, corev1.PodReadyToStartContainers
+	if p.Spec.HostNetwork {
+		times, kind = a.lastHostPod, corev1.PodReady
+	}
+	if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
+		times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
+	}
+	for _, c := range p.Status.ContainerStatuses {
+		if c.State.Running != nil {
+			a.running[c.Image] = true
 		}
 	}
-	return a
+}
+
+// isStarting reports whether a Pod on a node lacks a status, a sandbox or a container. Only such a Pod can be stuck.
+func isStarting(p *corev1.Pod) bool {
+	waits := func(c corev1.ContainerStatus) bool { return c.State.Waiting != nil }
+	return p.Spec.NodeName != "" && (p.Status.StartTime == nil || lacksSandbox(p) ||
+		slices.ContainsFunc(p.Status.InitContainerStatuses, waits) ||
+		slices.ContainsFunc(p.Status.ContainerStatuses, waits))
 }
 
 func lacksSandbox(p *corev1.Pod) bool {
@@ -115,9 +124,6 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 }
 
 func (a startAnalysis) judge(p *corev1.Pod) verdict {
-	if p.Spec.NodeName == "" {
-		return verdict{}
-	}
 	if p.Status.StartTime == nil {
 		bound := later(p.CreationTimestamp.Time, kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time)
 		// A node that has just come back needs time for the Pods that were waiting for it.

@@ -2,6 +2,7 @@ package kubehealth
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -98,6 +99,9 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 			if f, failed := failures[uid]; failed && now.Sub(f.last) <= maxRetryPause {
 				list = append(list, BlockedWorkload{refs[uid], f.message})
 			}
+		}
+		if len(list) > 0 && errors.Is(err, kube.ErrTruncated) { // the check fails either way
+			return list, nil
 		}
 		return list, err
 	})

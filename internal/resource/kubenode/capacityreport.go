@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
@@ -80,9 +81,9 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 
 // nodes returns the workers that accept Pods, in the order of Workers.
 func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
-	byName := map[string]*corev1.Node{}
+	byName, workers := map[string]*corev1.Node{}, sets.New(r.Workers...)
 	err := c.EachNode(ctx, "spec.unschedulable!=true", func(n *corev1.Node) {
-		if capacity.Schedulable(n) {
+		if workers.Has(n.Name) && capacity.Schedulable(n) {
 			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
 			byName[n.Name] = n
 		}
@@ -100,7 +101,9 @@ func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.No
 // unscheduled Pods.
 func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev1.Pod) bool) ([]capacity.Pod, error) {
 	var pods []capacity.Pod
-	err := c.EachPod(ctx, "spec.nodeName="+node+",status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
+	// Up to 100 of these lists run in a row, and a current one can wait 100 ms for the API server's cache.
+	q := kube.Query{Fields: "spec.nodeName=" + node + ",status.phase!=Succeeded,status.phase!=Failed", Read: kube.Cached}
+	err := kube.Visit(ctx, c, kube.PodRef("", ""), q, func(pod *corev1.Pod) {
 		if wanted(pod) {
 			pods = append(pods, capacity.NewPod(pod))
 		}

@@ -117,15 +117,14 @@ func (n Absent) findRemains(ctx context.Context, c *kube.Client) (remains, error
 			l.pods = append(l.pods, pod)
 		}
 	}
-	attached, err := c.List(ctx, kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}, "")
-	if err != nil {
-		return l, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
-	}
-	for i := range attached {
-		if to, _, _ := unstructured.NestedString(attached[i].Object, "spec", "nodeName"); to == n.Name &&
-			attached[i].GetDeletionTimestamp() == nil {
-			l.volumes = append(l.volumes, &attached[i])
+	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
+	if err := c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
+		to, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName")
+		if to == n.Name && u.GetDeletionTimestamp() == nil {
+			l.volumes = append(l.volumes, u)
 		}
+	}); err != nil {
+		return l, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
 	}
 	return l, nil
 }

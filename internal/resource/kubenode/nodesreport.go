@@ -55,17 +55,16 @@ func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.Nodes(ctx, kube.Current)
-	if err != nil {
-		return nil, kubeapi.MarkTransient(err)
-	}
 	found := []NodeFound{}
-	for _, n := range list {
-		found = append(found, nodeFound(n))
+	if err := c.EachNode(ctx, "", func(n *corev1.Node) { found = append(found, nodeFound(n)) }); err != nil {
+		return nil, kubeapi.MarkTransient(err)
 	}
 	slices.SortFunc(found, func(a, b NodeFound) int { return strings.Compare(a.Name, b.Name) })
 	return found, nil
 }
+
+// maxNodeReason is the number of characters that are kept of the reason that a kubelet gives.
+const maxNodeReason = 2000
 
 func nodeFound(n *corev1.Node) NodeFound {
 	f := NodeFound{
@@ -74,6 +73,7 @@ func nodeFound(n *corev1.Node) NodeFound {
 		Uninitialized: hasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
 	}
 	f.Ready, f.Why = nodeReady(n)
+	f.Why = kube.OneLineOf(f.Why, maxNodeReason)
 	for _, kind := range []corev1.NodeConditionType{
 		corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure,
 	} {

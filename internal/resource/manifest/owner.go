@@ -34,14 +34,16 @@ func foreignOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstru
 		return "", nil
 	}
 	// The annotations remain on objects that an uninstalled release has kept.
-	owner := ""
-	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace},
-		kube.Query{Labels: "owner=helm,name=" + release, PageSize: 1, MaxPages: 1},
-		func(*struct{}) { owner = "the Helm release " + namespace + "/" + release })
+	secrets := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace}
+	revision, err := kube.First[metav1.PartialObjectMetadata](ctx, c, secrets,
+		kube.Query{Labels: "owner=helm,name=" + release})
 	if err != nil {
 		return "", fmt.Errorf("looking up the Helm release %s: %w", release, err)
 	}
-	return owner, nil
+	if revision == nil {
+		return "", nil
+	}
+	return "the Helm release " + namespace + "/" + release, nil
 }
 
 // isRecord reports whether an object has a name that is reserved for records.

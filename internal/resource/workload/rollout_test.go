@@ -160,7 +160,7 @@ func TestRollout(t *testing.T) {
 		t.Error(err)
 	}
 	// The API server's cache may predate the last apply.
-	if last := a.Requests(); len(last) == 0 || strings.Contains(last[len(last)-1], "resourceVersion=0") {
+	if last := a.Requests(); len(last) == 0 || strings.Contains(last[len(last)-1], "resourceVersion=") {
 		t.Errorf("the probe succeeded on a cached read alone: %q", last)
 	}
 	if why, err := (workload.Rollout{API: api, Kind: "Job", Namespace: "a", Name: "b"}).Check(t.Context(),

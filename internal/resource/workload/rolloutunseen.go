@@ -69,13 +69,15 @@ func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.
 		return nil
 	}
 	if r.Of.Kind == "Deployment" {
-		sets, err := c.List(ctx, kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}, "")
+		set := kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}
+		sets, err := c.ListMetadata(ctx, set, kube.Query{})
 		if err != nil {
 			return kubeapi.MarkTransient(err)
 		}
 		for _, s := range sets {
 			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == u.GetUID() {
-				if err := patch(kube.RefOf(&s),
+				set.Name = s.Name
+				if err := patch(set,
 					`{"replicas":0,"fullyLabeledReplicas":0,"readyReplicas":0,"availableReplicas":0,"observedGeneration":0}`); err != nil {
 					return err
 				}

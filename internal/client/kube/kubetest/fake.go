@@ -7,6 +7,7 @@ package kubetest
 import (
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -52,6 +53,8 @@ type Failure struct {
 	Reason  metav1.StatusReason
 	Message string
 	Details *metav1.StatusDetails
+	// Continue is the token with which a list can go on after its own token has expired.
+	Continue string
 }
 
 // token is the bearer token that requests must carry.
@@ -183,6 +186,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		o = map[string]any{
 			"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": failure.Code, "reason": failure.Reason,
 			"message": failure.Message, "details": failure.Details,
+			"metadata": map[string]any{"continue": failure.Continue},
 		}
 	}
 	_ = json.NewEncoder(w).Encode(o)
@@ -234,6 +238,10 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	var f fields.Selector
 	if err == nil {
 		f, err = fields.ParseSelector(query.Get("fieldSelector"))
+	}
+	// A real server would send all objects at once: it ignores the limit with resourceVersion=0.
+	if query.Get("limit") == "" || query.Get("resourceVersion") == "0" {
+		err = errors.New("the list is not paged; use kube.Visit")
 	}
 	if err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
