@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // MinImageFree is the share of the image file system below which the kubelet evicts Pods by default.
@@ -120,19 +121,31 @@ func (v Preview) imageSize(f facts.Host) (size int64) {
 
 // skew warns about nodes that will not be upgraded and would exceed the supported version skew.
 func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
-	var list []plan.Finding
+	type group struct{ why, remedy, kubelet string }
+	var order []group
+	names := map[group][]string{}
 	for _, n := range nodes {
 		if _, upgraded := v.Hosts[n.Name]; upgraded || !semver.IsValid(n.Kubelet) ||
 			Minor(v.To)-Minor(n.Kubelet) <= MaxKubeletSkew {
 			continue
 		}
-		why, remedy := "is not in the cluster file", "Upgrade the node first, or delete it"
+		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet}
 		if v.Cluster.Host(n.Name) != nil {
-			why, remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
+			g.why, g.remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
 		}
-		list = append(list, plan.Finding{Careful: true, Remedy: remedy,
-			Message: fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+
-				"minor versions behind %s", n.Name, why, n.Kubelet, MaxKubeletSkew, v.To)})
+		if names[g] == nil {
+			order = append(order, g)
+		}
+		names[g] = append(names[g], n.Name)
+	}
+	var list []plan.Finding
+	for _, g := range order {
+		message := fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+
+			"minor versions behind %s", names[g][0], g.why, g.kubelet, MaxKubeletSkew, v.To)
+		if others := names[g][1:]; len(others) > 0 {
+			message += "; the same applies to " + words.Join(others, kubeapi.MaxNames)
+		}
+		list = append(list, plan.Finding{Careful: true, Message: message, Remedy: g.remedy})
 	}
 	return list
 }

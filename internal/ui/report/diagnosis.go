@@ -96,7 +96,7 @@ func (t *diagnosisText) findings(heading string, severity plan.Severity, all []p
 	if len(list) > 0 {
 		t.heading(heading)
 	}
-	for _, f := range list {
+	for _, f := range condense(list) {
 		_ = showFinding(t, t.cluster, f) // writing to memory cannot fail
 	}
 }

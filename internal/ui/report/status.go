@@ -16,8 +16,12 @@ import (
 // Status prints a status as text. Problems come last, where users look first.
 func Status(out io.Writer, s status.Status) error {
 	for _, t := range statusTables(s) {
-		if err := t.write(out, t.rows); err != nil {
+		rows, omitted := t.shortened()
+		if err := t.write(out, rows); err != nil {
 			return err
+		}
+		if omitted != "" {
+			fmt.Fprintln(out, omitted)
 		}
 		fmt.Fprintln(out)
 	}
@@ -66,7 +70,7 @@ func showFindings(out io.Writer, s status.Status) error {
 	}
 	titles := map[plan.Severity]string{plan.SeverityError: "Problems:", plan.SeverityWarning: "Warnings:"}
 	var last plan.Severity
-	for _, f := range s.Findings {
+	for _, f := range condense(s.Findings) {
 		if f.Severity != last {
 			fmt.Fprintf(out, "\n%s\n", titles[f.Severity])
 			last = f.Severity

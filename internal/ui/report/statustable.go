@@ -21,6 +21,8 @@ type statusTable struct {
 type statusRow struct {
 	cells string
 	state status.Health // state is the worst health of the components in the row.
+	// cordoned keeps a healthy row in a shortened table.
+	cordoned bool
 }
 
 // write prints the table's header and the given rows.
@@ -55,6 +57,7 @@ func statusTables(s status.Status) []statusTable {
 		nodes.add([]status.Health{n.State}, "%s\t%s\t%s\t%s\t%s\t%s", n.Name, state,
 			orDash(strings.Join(n.Roles, ",")), orDash(n.Version),
 			orDash(strings.Replace(n.Runtime, "://", " ", 1)), orDash(n.Address))
+		nodes.rows[len(nodes.rows)-1].cordoned = n.Cordoned
 	}
 	planes := statusTable{head: "CONTROL PLANE\tAPI SERVER\tCONTROLLER MANAGER\tSCHEDULER"}
 	for _, p := range s.ControlPlanes {
