@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -70,8 +71,46 @@ func BenchmarkCluster(b *testing.B) {
 		again = append(again, time.Since(start))
 		b.StartTimer()
 	}
-	for name, all := range map[string][]time.Duration{"ready": ready, "done": done, "plan-again": plan,
-		"apply-again": again} {
+	reportMedians(b, map[string][]time.Duration{"ready": ready, "done": done, "plan-again": plan, "apply-again": again})
+}
+
+// BenchmarkOneHost measures the median time from one fresh machine until an application answers through its Service,
+// and until apply exits. The application's image is loaded and deployed as soon as the cluster DNS is rolled out.
+func BenchmarkOneHost(b *testing.B) {
+	f := newFixture(b, "one-host-bench")
+	f.machines(b, "up", "--count", "1")
+	o := newOperator(b, f, "")
+	o.write(b, filepath.Join(o.dir, "cluster.yaml"),
+		strings.Replace(o.file(b, ""), "[control-plane]", "[control-plane, worker]", 1))
+	image := b.TempDir()
+	o.write(b, filepath.Join(image, "testserver.tar"), must(b, buildProgram(b, "../testserver"), "image"))
+	var answers, done []time.Duration
+	for b.Loop() {
+		f.machines(b, "reset", "--all")
+		start := time.Now()
+		s := o.start(b, "apply", "--yes", "--output", "json")
+		if _, ok := s.until(func(v event.Event) bool { return v.Kind == event.StepDone && v.Step == dns.Step }); ok {
+			o.copyTo(b, "m1", image, "/root/image")
+			o.on(b, "m1", "ctr --namespace k8s.io images import /root/image/testserver.tar")
+			o.kube(b, "create deployment web --image "+testImage+" -- /testserver serve 8080")
+			address := o.kube(b, "expose deployment web --port 80 --target-port 8080 -o jsonpath={.spec.clusterIP}")
+			o.eventually(b, "the application to answer", `timeout 1 bash -c 'exec 3<>/dev/tcp/`+address+
+				`/80 && printf "GET /healthz HTTP/1.0\r\n\r\n" >&3 && cat <&3'`, "200 OK")
+		}
+		answers = append(answers, time.Since(start))
+		if code := s.end(); code != 0 {
+			b.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
+		}
+		done = append(done, time.Since(start))
+		b.Log(o.must(b, "runs", "show"))
+	}
+	reportMedians(b, map[string][]time.Duration{"answers": answers, "done": done})
+}
+
+// reportMedians reports the median of each named series, in seconds.
+func reportMedians(b *testing.B, series map[string][]time.Duration) {
+	b.Helper()
+	for name, all := range series {
 		slices.Sort(all)
 		b.ReportMetric(all[len(all)/2].Seconds(), name+"-median-s")
 	}
