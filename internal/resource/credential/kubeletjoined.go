@@ -24,8 +24,14 @@ func (k KubeletJoined) ID() resource.ID { return resource.ID{Kind: "kubelet-join
 // the API responds.
 const (
 	joinTime         = 2 * time.Minute
-	joinPollInterval = 500 * time.Millisecond
+	joinPollInterval = 200 * time.Millisecond
 )
+
+// slowJoin is the wait for the certificate after which the kubelet is restarted. Without a certificate, each of its
+// watches doubles its retry interval (client-go's reflector). A Pod that arrives before the Services are read then
+// fails to start, and is retried only after 10 to 15 seconds. In a new cluster, the certificate takes longer than this,
+// because the controller manager is still starting.
+const slowJoin = 3 * time.Second
 
 // Observe checks for the certificate and the token file.
 func (k KubeletJoined) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
@@ -65,12 +71,18 @@ func (k KubeletJoined) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply waits for the certificate and removes the token file.
+// Apply waits for the certificate and removes the token file. After a slow join, it restarts the kubelet.
 func (k KubeletJoined) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	start := time.Now()
 	if err := k.wait(ctx, env); err != nil {
 		return err
 	}
-	return env.Files.Remove(bootstrapKubeletConf)
+	slow := time.Since(start) > slowJoin
+	if err := env.Files.Remove(bootstrapKubeletConf); err != nil || !slow {
+		return err
+	}
+	env.ReportProgress("restarting the kubelet with its new certificate")
+	return env.Systemd.Restart(ctx, systemd.KubeletUnit)
 }
 
 func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 const (
@@ -482,41 +483,51 @@ func TestForeignCredentialsMakeRoomForTheToken(t *testing.T) {
 
 // TestJoinWaits checks that Apply waits for a kubelet that gets its certificate late.
 func TestJoinWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := hosttest.New("m", nil)
-		env := m.Env(nil)
-		var said []string
-		env.Progress = func(message string) { said = append(said, message) }
-		inBubble, err := pki.NewCA("kubernetes", pki.ECDSAP256, resourcetest.Year, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		put(pkiDir+"/ca.crt", 0o644, string(inBubble.Certificate))(t, m, env)
-		withKubeletConf(server)(t, m, env)
-		put(bootstrapConf, 0o600, "x")(t, m, env)
-		o, err := joined.Observe(t.Context(), env)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if d := joined.Diff(o); len(d) != 1 || d[0].String() != "joined: no → yes" {
-			t.Errorf("changes = %v", d)
-		}
-		go func() {
-			<-time.After(10 * time.Second)
-			kubeletPair(func() pki.KeyPair { return inBubble }, "w1", 0)(t, m, env)
-		}()
-		start := time.Now()
-		resourcetest.Settled(t, joined, env)
-		if took := time.Since(start); took < 10*time.Second || took > 11*time.Second {
-			t.Errorf("it took %v", took)
-		}
-		if !slices.Contains(said, "waiting for the kubelet to join: it has no certificate") {
-			t.Errorf("progress = %q", said)
-		}
-		if _, err := env.Files.Stat(bootstrapConf); err == nil {
-			t.Error("the token is still there")
-		}
-	})
+	for wait, restarts := range map[time.Duration]int{2 * time.Second: 0, 10 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) { checkJoin(t, wait, restarts) })
+	}
+}
+
+// checkJoin checks the join of a kubelet that gets its certificate after a wait.
+func checkJoin(t *testing.T, wait time.Duration, restarts int) {
+	t.Helper()
+	m := hosttest.New("m", nil)
+	env := m.Env(nil)
+	m.DeclareUnit(systemd.KubeletUnit, true, true)
+	var said []string
+	env.Progress = func(message string) { said = append(said, message) }
+	inBubble, err := pki.NewCA("kubernetes", pki.ECDSAP256, resourcetest.Year, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(pkiDir+"/ca.crt", 0o644, string(inBubble.Certificate))(t, m, env)
+	withKubeletConf(server)(t, m, env)
+	put(bootstrapConf, 0o600, "x")(t, m, env)
+	o, err := joined.Observe(t.Context(), env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := joined.Diff(o); len(d) != 1 || d[0].String() != "joined: no → yes" {
+		t.Errorf("changes = %v", d)
+	}
+	go func() {
+		<-time.After(wait)
+		kubeletPair(func() pki.KeyPair { return inBubble }, "w1", 0)(t, m, env)
+	}()
+	start := time.Now()
+	resourcetest.Settled(t, joined, env)
+	if took := time.Since(start); took < wait || took > wait+time.Second {
+		t.Errorf("it took %v", took)
+	}
+	if !slices.Contains(said, "waiting for the kubelet to join: it has no certificate") {
+		t.Errorf("progress = %q", said)
+	}
+	if _, err := env.Files.Stat(bootstrapConf); err == nil {
+		t.Error("the token is still there")
+	}
+	if got := m.Restarts(systemd.KubeletUnit); got != restarts {
+		t.Errorf("%d restarts after a wait of %v, want %d", got, wait, restarts)
+	}
 }
 
 func TestJoinGivesUp(t *testing.T) {
