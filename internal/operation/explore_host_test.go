@@ -199,6 +199,9 @@ func (a *action) apply(r resource.Resource) error {
 		a.stop(r.Name)
 	case container.HungPodRestarted:
 		a.restartHung(r.Name)
+	case systemd.KubeletReconnected:
+		a.stop(systemd.KubeletUnit)
+		a.m.reconnected = true
 	case container.Relisted:
 		a.stop(apiServer, scheduler, systemd.KubeletUnit)
 		a.m.relistedFor = r.Since

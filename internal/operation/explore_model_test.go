@@ -91,6 +91,8 @@ type machine struct {
 	// restoredBy is the ID of the restore that created the data of the main etcd, and relistedFor the event for which
 	// the control plane was last restarted.
 	restoredBy, relistedFor string
+	// reconnected is true once the kubelet has been restarted for its first API server.
+	reconnected bool
 	// forced reports whether a member's manifest has --force-new-cluster, and cordoned whether the user's cordon is
 	// recorded.
 	forced, cordoned, hasBackup, wasReset bool

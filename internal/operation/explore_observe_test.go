@@ -103,6 +103,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 			}
 		}
 		return o, len(o.Values) > 0
+	case systemd.KubeletReconnected:
+		return present("early", "yes"), !m.reconnected
 	case container.Relisted:
 		return absent, m.relistedFor != r.Since
 	case files.Identity:

@@ -191,7 +191,7 @@ func modelledResources(step plan.Step) []resource.Resource {
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
 			etcdmember.Disarmed, etcdmember.BackupBefore, kubenode.Drain, kubenode.Node, kubenode.Absent,
 			container.StaticPodsGone, container.RuntimeChanged, checkpoint.Valid, credential.NoCAKey,
-			files.Identity, etcdmember.BackupFetched, etcdmember.Restored:
+			files.Identity, etcdmember.BackupFetched, etcdmember.Restored, systemd.KubeletReconnected:
 			kept = append(kept, r)
 		}
 	}

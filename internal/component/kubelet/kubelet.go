@@ -110,6 +110,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
 		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
+		steps = append(steps, reconnectSteps(in, h)...)
 	}
 	return steps, problems
 }

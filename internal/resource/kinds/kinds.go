@@ -64,6 +64,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
 	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
 	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, mount.Required{},
+	systemd.KubeletReconnected{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
 	kernel.ProxyARP{}, kernel.SELinuxLabels{}, kernel.FirewalldPolicy{}, kernel.NetworkManagerReloaded{},

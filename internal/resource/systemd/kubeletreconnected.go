@@ -1,0 +1,49 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// KubeletReconnected restarts a kubelet that started before the first API server on its host. While the API is down,
+// each of the kubelet's watches doubles its retry interval, up to a minute (client-go's reflector). Until its Node and
+// the Services are read, the kubelet starts no Pod from the API. A restart reads them at once, and stops no container.
+type KubeletReconnected struct {
+	// Manifest is the path of the API server's manifest.
+	Manifest string `json:"manifest"`
+}
+
+// ID is the same on every host.
+func (KubeletReconnected) ID() resource.ID {
+	return resource.ID{Kind: "kubelet-reconnected", Name: "kubelet"}
+}
+
+// Observe sets the value "early" if the manifest is newer than the kubelet's process, or is not written yet. The state
+// is always Present, because plans show no reason for the creation of an absent resource.
+func (k KubeletReconnected) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	u, err := env.Systemd.Unit(ctx, KubeletUnit)
+	if err != nil {
+		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", KubeletUnit, err)
+	}
+	_, err = env.Files.Stat(k.Manifest)
+	early := errors.Is(err, fs.ErrNotExist) || resource.ModifiedSince(env, k.Manifest, u.Since)
+	return resource.Observed{State: resource.Present, Values: map[string]string{"early": resource.YesNo(early)}}, nil
+}
+
+// Diff reports the restart. It disturbs nothing, because the node does not run workloads yet.
+func (KubeletReconnected) Diff(o resource.Observed) []resource.Change {
+	if o.Value("early") != "yes" {
+		return nil
+	}
+	return []resource.Change{{What: "connected", Old: "no", New: "yes",
+		Why: "the new kubelet is restarted once its API server is ready"}}
+}
+
+// Apply restarts the kubelet.
+func (KubeletReconnected) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	return env.Systemd.Restart(ctx, KubeletUnit)
+}

@@ -1,0 +1,42 @@
+package systemd_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+func TestKubeletReconnected(t *testing.T) {
+	r := systemd.KubeletReconnected{Manifest: "/etc/kubernetes/manifests/kube-apiserver.yaml"}
+	for name, c := range map[string]struct {
+		clockStep time.Duration
+		restarts  int
+	}{
+		"a steady clock":       {0, 1},
+		"a clock set forwards": {time.Hour, 1},
+		"a clock set back":     {-time.Hour, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := hosttest.New("m1", nil)
+			env := m.Env(nil)
+			o, err := r.Observe(t.Context(), env)
+			if d := r.Diff(o); err != nil || len(d) != 1 || d[0].Disturbs {
+				t.Errorf("%s: the plan for a fresh host has %v, %v", name, d, err)
+			}
+			m.DeclareUnit(systemd.KubeletUnit, true, true)
+			time.Sleep(5 * time.Second)
+			resourcetest.WriteFile(t, env, r.Manifest, "kind: Pod")
+			time.Sleep(5 * time.Second)
+			m.SetClock(c.clockStep)
+			resourcetest.Settled(t, r, env)
+			resourcetest.Settled(t, r, env)
+			if got := m.Restarts(systemd.KubeletUnit); got != c.restarts {
+				t.Errorf("%s: %d restarts, want %d", name, got, c.restarts)
+			}
+		})
+	}
+}
