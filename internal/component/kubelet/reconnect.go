@@ -16,9 +16,8 @@ import (
 // reconnectStep is the name of the step that connects a new control plane node's kubelet to its API server.
 const reconnectStep = "kubelet connection"
 
-// reconnectSteps returns the step that restarts the kubelet on h when its API server is first ready, as "kubeadm init"
-// does. Steps that need the kubelet wait for the restart. It returns nil unless h is a control plane node of a cluster
-// that is being created.
+// reconnectSteps returns the step that restarts the kubelet on h if it waited long for its API server. Steps that
+// need the kubelet wait for this step. It returns nil unless h is a control plane node of a new cluster.
 func reconnectSteps(in component.Context, h v1alpha1.Host) []plan.Step {
 	if in.Running || in.Restore != nil || component.HasAPIServer(in.Hosts[h.Name]) ||
 		!slices.Contains(h.Roles, v1alpha1.ControlPlane) || !in.Cluster.IsNode(h) {

@@ -13,12 +13,13 @@ import (
 func TestKubeletReconnected(t *testing.T) {
 	r := systemd.KubeletReconnected{Manifest: "/etc/kubernetes/manifests/kube-apiserver.yaml"}
 	for name, c := range map[string]struct {
-		clockStep time.Duration
-		restarts  int
+		lead, clockStep time.Duration
+		restarts        int
 	}{
-		"a steady clock":       {0, 1},
-		"a clock set forwards": {time.Hour, 1},
-		"a clock set back":     {-time.Hour, 0},
+		"a long wait":          {20 * time.Second, 0, 1},
+		"a short wait":         {5 * time.Second, 0, 0},
+		"a clock set forwards": {20 * time.Second, time.Hour, 1},
+		"a clock set back":     {20 * time.Second, -time.Hour, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := hosttest.New("m1", nil)
@@ -28,7 +29,7 @@ func TestKubeletReconnected(t *testing.T) {
 				t.Errorf("%s: the plan for a fresh host has %v, %v", name, d, err)
 			}
 			m.DeclareUnit(systemd.KubeletUnit, true, true)
-			time.Sleep(5 * time.Second)
+			time.Sleep(c.lead)
 			resourcetest.WriteFile(t, env, r.Manifest, "kind: Pod")
 			time.Sleep(5 * time.Second)
 			m.SetClock(c.clockStep)
