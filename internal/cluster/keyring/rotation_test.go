@@ -152,8 +152,11 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 
 // apply applies a resource if it is a key or a certificate, and reports whether that changed it.
 func (k *keyCluster) apply(ring *keyring.Keyring, host string, r resource.Resource) bool {
-	switch r.(type) {
-	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord, credential.NoCAKey:
+	switch typed := r.(type) {
+	case credential.KeyRecord:
+		typed.TokenReload = 0 // this cluster has no Pods
+		r = typed
+	case resource.Certified, credential.CA, credential.SharedFile, credential.NoCAKey:
 	default:
 		return false
 	}

@@ -83,13 +83,19 @@ func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
 	return r
 }
 
-// tokenSteps returns steps that make kubelets refresh Pod tokens immediately. They are needed if the old signing key
-// must be revoked before kubelets refresh the tokens themselves, which takes up to an hour.
-func tokenSteps(in component.Context) []plan.Step {
+// forcesNewTokens reports whether the old signing key is about to be revoked before kubelets refresh the tokens
+// themselves, which takes up to an hour.
+func forcesNewTokens(in component.Context) bool {
 	k := in.Keys.Key(rotation.ServiceAccounts)
-	if k.Stage != rotation.Issued || !in.Cluster.WantedKeys().Keys[rotation.ServiceAccounts].Distrusts(k) {
+	return k.Stage == rotation.Issued && in.Cluster.WantedKeys().Keys[rotation.ServiceAccounts].Distrusts(k)
+}
+
+// tokenSteps returns steps that make kubelets refresh Pod tokens immediately, if that is necessary.
+func tokenSteps(in component.Context) []plan.Step {
+	if !forcesNewTokens(in) {
 		return nil
 	}
+	k := in.Keys.Key(rotation.ServiceAccounts)
 	var steps []plan.Step
 	tokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {

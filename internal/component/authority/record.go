@@ -2,6 +2,7 @@ package authority
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
@@ -12,6 +13,10 @@ import (
 
 // RecordStep is the name of the step that writes the key rotation record on a control plane node.
 const RecordStep = "key record"
+
+// tokenReload is how long a program may keep using a token after its file was replaced. It is the period of client-go's
+// file token source. A controller whose token is rejected for that long loses its Lease.
+const tokenReload = time.Minute
 
 // recordStep returns the step that writes the key rotation record. The step either writes the record for the current
 // round, before any key is distributed, or advances the record to the next stage after all hosts have reached the
@@ -25,7 +30,11 @@ func recordStep(in component.Context, host string) plan.Step {
 		record.Serial++
 	}
 	for _, m := range in.Moves {
-		record.Moves = append(record.Moves, change(m))
+		c := change(m)
+		if m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring && forcesNewTokens(in) {
+			record.TokenReload, c.Why = tokenReload, "after a minute, in which Pods read their new tokens"
+		}
+		record.Moves = append(record.Moves, c)
 		if !m.Begins() && !m.Expired {
 			s.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
 		}

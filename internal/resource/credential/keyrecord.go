@@ -2,7 +2,9 @@ package credential
 
 import (
 	"context"
+	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -15,6 +17,8 @@ type KeyRecord struct {
 	Serial int `json:"serial"`
 	// Moves describes the differences from the previous record, if they are known.
 	Moves []resource.Change `json:"moves,omitempty"`
+	// TokenReload is how long to wait before the record advances, so that Pods read tokens that were just replaced.
+	TokenReload time.Duration `json:"tokenReload,omitempty"`
 }
 
 // ID is named after the path.
@@ -57,11 +61,29 @@ func (k KeyRecord) Diff(o resource.Observed) []resource.Change {
 
 // Apply writes the record.
 func (k KeyRecord) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
+	if k.TokenReload > 0 && !k.current(o) {
+		if err := k.awaitTokenReload(ctx, env); err != nil {
+			return err
+		}
+	}
 	content, err := env.Secret(ctx, k.ID(), rotation.RecordPath)
 	if err != nil {
 		return err
 	}
 	return k.file().write(ctx, env, o, content)
+}
+
+// awaitTokenReload waits for a fixed time, because nothing shows which token a program holds in memory.
+func (k KeyRecord) awaitTokenReload(ctx context.Context, env *resource.Env) error {
+	env.ReportProgress(fmt.Sprintf("waiting %s for Pods to read their new tokens", k.TokenReload))
+	select {
+	case <-time.After(k.TokenReload):
+		return nil
+	case <-env.Interrupted:
+		return fmt.Errorf("stopped waiting for Pods to read their new tokens: %w", context.Canceled)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Undo removes the record. No copy of an earlier record is kept, because it would retain revoked keys.
