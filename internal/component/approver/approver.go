@@ -65,8 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // controlPlanesOnly returns a node affinity that keeps the approver off workers, because its token can approve
-// certificates. The Pods stay pending until the control plane nodes are labeled; until then, apply approves the
-// requests.
+// certificates. The Pods stay pending until the control plane nodes are labeled.
 func controlPlanesOnly() any {
 	term := map[string]any{"matchExpressions": []any{map[string]any{"key": cluster.ControlPlaneRole,
 		"operator": "Exists"}}}

@@ -14,8 +14,8 @@ import (
 // RecordStep is the name of the step that writes the key rotation record on a control plane node.
 const RecordStep = "key record"
 
-// tokenReload is how long a program may keep using a token after its file was replaced. It is the period of client-go's
-// file token source. A controller whose token is rejected for that long loses its Lease.
+// tokenReload is the interval at which client-go rereads a token file. Until then, a program uses the old token. A
+// controller whose token is rejected for that long loses its Lease.
 const tokenReload = time.Minute
 
 // recordStep returns the step that writes the key rotation record. The step either writes the record for the current

@@ -17,7 +17,7 @@ type KeyRecord struct {
 	Serial int `json:"serial"`
 	// Moves describes the differences from the previous record, if they are known.
 	Moves []resource.Change `json:"moves,omitempty"`
-	// TokenReload is how long to wait before the record advances, so that Pods read tokens that were just replaced.
+	// TokenReload delays the next stage, so that Pods can read the tokens that were just replaced.
 	TokenReload time.Duration `json:"tokenReload,omitempty"`
 }
 

@@ -19,8 +19,9 @@ type KubeletReconnected struct {
 	Manifest string `json:"manifest"`
 }
 
-// harmlessLead is how long a kubelet may run before the manifest is written. Its watches retry about 18 s after its
-// start, and then only after about 37 s. An API server on a loaded host needs up to 8 s to accept connections.
+// harmlessLead is the longest time between the kubelet's start and the manifest that needs no restart. The kubelet's
+// watches retry about 18 s after its start, and then only after about 37 s. An API server on a loaded host needs up to
+// 8 s to accept connections.
 const harmlessLead = 8 * time.Second
 
 // ID is the same on every host.
