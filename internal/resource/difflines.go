@@ -22,7 +22,7 @@ func DiffLines(old, updated string) []string {
 		}
 		return lines
 	}
-	u, err := udiff.ToUnifiedDiff("", "", old, udiff.Strings(old, updated), contextLines)
+	u, err := udiff.ToUnifiedDiff("", "", old, udiff.Lines(old, updated), contextLines)
 	if err != nil {
 		// unreachable: the edits were computed from this text
 		return []string{fmt.Sprintf("@@ size changes from %d to %d bytes @@", len(old), len(updated))}

@@ -83,7 +83,7 @@ func TestObjectChanges(t *testing.T) {
 		{"order",
 			"{apiVersion: v1, kind: Service, metadata: {namespace: a, name: b}, spec: {ports: [{name: x}, {name: w}]}}",
 			"{apiVersion: v1, kind: Service, metadata: {namespace: a, name: b}, spec: {ports: [{name: w}, {name: x}]}}",
-			"spec.ports\n  @@ line 1 @@\n  -- name: x\n  +- name: w\n  -- name: w\n  +- name: x"},
+			"spec.ports\n  @@ line 1 @@\n  +- name: w\n   - name: x\n  -- name: w"},
 		{"secret", "{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}, data: {same: dGln, x: dGlnZXI=}}",
 			"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}, data: {same: dGln, x: Y2F0, w: " +
 				"dGlnZXI=}}",
