@@ -59,6 +59,34 @@ func (e *execution) refusal(n *node) string {
 			return why
 		}
 	}
+	if n.until != nil && !n.resumed() {
+		return e.drainRefusal(n)
+	}
+	return ""
+}
+
+// drainRefusal returns why a node should not be drained now although its groups allow it, or "" if it may be drained.
+func (e *execution) drainRefusal(drain *node) string {
+	// A host that another step is disrupting needs no slot, so its drain would overtake a drain left over from an
+	// earlier run that waits for one.
+	if g := e.groups[drain.Group]; g != nil && g.holdsSlot(drain.Member()) {
+		for _, other := range e.ready {
+			if other.resumed() && other.Group == drain.Group {
+				return other.Member() + " is still drained"
+			}
+		}
+	}
+	// The node would stay cordoned if a step that waits for the drain can no longer run.
+	for _, next := range drain.blocks {
+		if next.state != waiting {
+			continue
+		}
+		for _, c := range next.needs {
+			if v, why := c.judge(c.tally(next.Host)); v == unsatisfiable && why != nil {
+				return why.Error()
+			}
+		}
+	}
 	return ""
 }
 

@@ -1,10 +1,12 @@
 package run_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -70,5 +72,60 @@ func TestEachGroupHasToAdmitAStep(t *testing.T) {
 		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "1 of the other members") {
 			t.Error(err, r)
 		}
+	})
+}
+
+// A host that is being disrupted already could be drained without raising the number of disrupted hosts. That would
+// leave two nodes drained if an earlier run drained another.
+func TestLeftOverDrainGoesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp2", "cp3"}, AtOnce: 1}}}
+		l.apply = func(_ context.Context, step plan.StepID) error {
+			if step.Name == "control plane" {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		}
+		l.step(plan.Step{StepID: id("cp3", "control plane"), Group: "planes"}, disrupts)
+		l.step(plan.Step{StepID: id("w1", "runtime")}, adds)
+		for _, h := range []string{"cp2", "cp3"} {
+			drain := plan.Step{StepID: id("cp1", "drain "+h), Group: "planes", About: h, Until: id("cp1", "node "+h),
+				Requires: after(id("w1", "runtime"))}
+			if h == "cp2" {
+				l.steps = append(l.steps, drain)
+			} else {
+				l.step(drain, disrupts)
+			}
+			l.step(plan.Step{StepID: drain.Until, About: h, Requires: after(drain.StepID)}, adds)
+		}
+		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
+			t.Fatal(err, r)
+		}
+		if l.at("begin cp1 drain cp3") < l.at("end cp1 node cp2") {
+			t.Errorf("cp3 is drained while cp2 is: %q", l.log)
+		}
+	})
+}
+
+// A drain would evict Pods for nothing, and leave the node cordoned, if the step that it prepares for cannot run.
+func TestNoDrainForAStepThatCannotRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{apply: failing(id("cp2", "control plane")),
+			groups: []plan.Group{{Name: "planes", Members: []string{"cp2"}, AtOnce: 1, StopAfter: 1}}}
+		l.step(plan.Step{StepID: id("cp2", "control plane"), Group: "planes"}, disrupts)
+		l.step(plan.Step{StepID: id("e1", "etcd"), Requires: []plan.Condition{
+			{Of: []plan.StepID{id("cp2", "control plane")}, Ended: true}}}, adds)
+		drain := plan.Step{StepID: id("cp1", "drain cp2"), Group: "planes", About: "cp2", Until: id("cp1", "node cp2"),
+			Requires: after(id("e1", "etcd"))}
+		l.step(drain, disrupts)
+		l.step(plan.Step{StepID: id("cp2", "kubelet"), Group: "planes",
+			Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}, disrupts)
+		l.step(plan.Step{StepID: drain.Until, About: "cp2", Requires: after(id("cp2", "kubelet"))}, adds)
+		r, err := l.run(t, t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		const why = `: step "control plane" failed on cp2`
+		checkLines(t, "skipped", failures(r.Skipped), "cp1 drain cp2"+why, "cp1 node cp2"+why, "cp2 kubelet"+why)
 	})
 }
