@@ -231,7 +231,7 @@ func dangers(p *Plan) []*danger {
 				}
 				at := ""
 				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
-					at = fmt.Sprintf(", %s of the %s at a time", words.Count(g.AtOnce, "host"), g.Name)
+					at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
 				}
 				add(color, host, describeDisruption(r.Resource, c)+at)
 			}

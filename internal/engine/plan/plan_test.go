@@ -300,10 +300,10 @@ func TestWarningsInColor(t *testing.T) {
 ` + red + `  drain w1: data in emptyDir volumes: of a/b → lost` + plain + `
 ` + red + `  w1: all cluster data on the host is deleted` + plain + `
 ` + yellow + `  c1, c2: unit old.service is removed` + plain + `
-` + yellow + `  c1, c2: static Pod kube-apiserver restarts, 1 host of the control planes at a time` + plain + `
+` + yellow + `  c1, c2: static Pod kube-apiserver restarts, on 1 of the control planes at a time` + plain + `
 ` + yellow +
-		`  c1, c2: static Pod kube-scheduler restarts (it reads scheduler.conf only when it starts), 1 host of the control planes at a time` + plain + `
-` + yellow + `  c1, c2: unit kubelet.service restarts, 1 host of the control planes at a time` + plain + `
+		`  c1, c2: static Pod kube-scheduler restarts (it reads scheduler.conf only when it starts), on 1 of the control planes at a time` + plain + `
+` + yellow + `  c1, c2: unit kubelet.service restarts, on 1 of the control planes at a time` + plain + `
 ` + yellow + `  w1: unit haproxy.service stops` + plain + `
 ` + yellow + `  w1: static Pod kube-apiserver stops` + plain + `
 ` + yellow + `  Node w1 is deleted` + plain + `

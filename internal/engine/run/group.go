@@ -166,8 +166,8 @@ func (g *group) tooFew(host string) string {
 	if others >= g.MinHealthy {
 		return ""
 	}
-	return fmt.Sprintf("only %d of the other %s are healthy; %d must be healthy to disrupt this host", others, g.Name,
-		g.MinHealthy)
+	return fmt.Sprintf("%d of the other %s must be healthy to disrupt this host, and %d %s", g.MinHealthy, g.Name,
+		others, words.Plural(others, "is", "are"))
 }
 
 // holdsSlot reports whether a step is disrupting a host already.

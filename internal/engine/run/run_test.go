@@ -553,13 +553,13 @@ func TestGroups(t *testing.T) {
 		{name: "too few are healthy", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, apply: fails("m1"),
 			change:  func(i int) plan.StepChange { return []plan.StepChange{repairs, disrupts, disrupts}[i] },
 			seconds: 1, most: 1, failed: 1, skipped: 2,
-			why: "only 1 of the other members are healthy; 2 must be healthy to disrupt this host"},
+			why: "2 of the other members must be healthy to disrupt this host, and 1 is"},
 		{name: "the broken one is repaired first", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2},
 			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, disrupts, repairs}[i] },
 			seconds: 3, most: 1, done: 3},
 		{name: "one member is unreachable", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, gone: "m1",
 			change: always(disrupts),
-			most:   0, skipped: 2, why: "only 1 of the other members are healthy; 2 must be healthy to disrupt this host"},
+			most:   0, skipped: 2, why: "2 of the other members must be healthy to disrupt this host, and 1 is"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

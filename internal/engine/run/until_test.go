@@ -69,7 +69,7 @@ func TestEachGroupHasToAdmitAStep(t *testing.T) {
 			{Name: "members", Members: []string{"e1", "e2"}, AtOnce: 1, MinHealthy: 2}}}
 		l.step(plan.Step{StepID: id("e1", "kubelet"), Group: "hosts", OtherGroups: []string{"members"}}, disrupts)
 		r, err := l.run(t, t.Context())
-		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "1 of the other members") {
+		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "2 of the other members") {
 			t.Error(err, r)
 		}
 	})
