@@ -80,8 +80,18 @@ areas:
 tests:
   # Without machines
   - name: race
-    run: go test -race -count=3 -timeout 60m ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
+    run: >-
+      go test -race -count=3 -timeout 110m -skip '^(TestFailures|TestSimulation|TestUpgradeOfFleets)$'
+      ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
     covers: [all]
+    timeout: 2h
+  # Each of these runs the scheduler thousands of times, so one pass is enough.
+  - name: race-explorations
+    run: >-
+      go test -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation|TestUpgradeOfFleets)$'
+      ./internal/operation ./internal/component/all
+    covers: [engine, internal/component]
+    timeout: 2h
   - name: simulation
     run: >-
       go test -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
