@@ -65,7 +65,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
 	})
-	a.b = &builder{store: store, distro: distro, report: func(Progress) {},
+	a.b = &builder{store: store, distro: distro,
 		tools: toolchain{goos: w.platform.OS, goarch: w.platform.Architecture, version: "upstream's releases"}}
 	release, err := store.Add(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func (a *Assembly) Collect(ctx context.Context, from DebianSource, update bool) 
 	}
 	var all []v1.Descriptor
 	for _, d := range a.w.distributions {
-		got, err := a.b.collect(ctx, d, update)
+		got, _, err := a.b.collect(ctx, d, update, func(string) {})
 		if err != nil {
 			return nil, err
 		}

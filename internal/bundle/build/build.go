@@ -59,12 +59,10 @@ type builder struct {
 	tools  toolchain
 	debian DebianSource
 	report func(Progress)
-	total  int
-	built  []Built
 }
 
 // Build creates the bundle for a Kubernetes version. Components that were built before and are unchanged are reused, so
-// an interrupted build resumes after the last finished component.
+// an interrupted build keeps the finished ones.
 func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error) {
 	distro, release, err := source(o.Distro)
 	if err != nil {
@@ -75,12 +73,11 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{store: store, distro: w.distro, debian: o.Debian, report: o.Progress,
-		total: len(w.components) + len(w.distributions)}
+	b := &builder{store: store, distro: w.distro, debian: o.Debian, report: o.Progress}
 	if b.report == nil {
 		b.report = func(Progress) {}
 	}
-	made, err := b.run(ctx, w, o.UpdatePackages)
+	result, err := b.run(ctx, w, o.UpdatePackages)
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("interrupted (%w): finished components are kept, and the next build resumes from there",
 			ctx.Err())
@@ -88,7 +85,7 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	if err != nil {
 		return nil, b.explainDiskFull(err)
 	}
-	return &Result{Bundle: made, Built: b.built}, nil
+	return result, nil
 }
 
 // bundleSpec is the complete definition of a bundle, as loaded from distro/.
@@ -154,7 +151,7 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 	return w, nil
 }
 
-func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*bundle.Bundle, error) {
+func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result, error) {
 	var err error
 	if b.tools, err = newToolchain(ctx, w.platform.String(), b.distro); err != nil {
 		return nil, err
@@ -178,55 +175,86 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*bundle.
 	if err := b.checkRequirements(ctx, w, update); err != nil {
 		return nil, err
 	}
-	parts, layers, err := b.distributions(ctx, w, update)
+	made := products{collections: make([]collection, len(w.distributions)),
+		components: make([]compiled, len(w.components))}
+	built, err := runTasks(ctx, b.tasks(w, update, made), b.report)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range w.components {
-		built, err := b.component(ctx, c, update)
+	parts, err := made.parts(b.store, w)
+	if err != nil {
+		return nil, err
+	}
+	published, err := b.publish(ctx, w, parts)
+	return &Result{Bundle: published, Built: built}, err
+}
+
+// products holds the results of a build's tasks, in the order of the bundle's definition.
+type products struct {
+	collections []collection
+	components  []compiled
+}
+
+// compiled is a built component.
+type compiled struct {
+	record   record
+	settings *v1.Descriptor // nil if the bundle records none
+}
+
+// tasks returns the tasks that fill into.
+func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task) {
+	for i, d := range w.distributions {
+		tasks = append(tasks, task{d.name, func(ctx context.Context, r *running) (unchanged bool, err error) {
+			into.collections[i], unchanged, err = b.collect(ctx, d, update, r.say)
+			return unchanged, err
+		}})
+	}
+	for i, c := range w.components {
+		tasks = append(tasks, task{c.name, func(ctx context.Context, r *running) (bool, error) {
+			built, unchanged, err := b.component(ctx, c, update, r)
+			if err != nil {
+				return false, fmt.Errorf("%s: %w", c.name, err)
+			}
+			settings, err := b.settings(ctx, c, built, r.say)
+			if err != nil {
+				return false, fmt.Errorf("%s: querying the flags and feature gates of its binaries: %w", c.name, err)
+			}
+			into.components[i] = compiled{built, settings}
+			return unchanged, nil
+		}})
+	}
+	return tasks
+}
+
+// parts stores the manifests of the bundle's parts, and returns their descriptors.
+func (p products) parts(store *bundle.Store, w *bundleSpec) (parts []v1.Descriptor, err error) {
+	layers := map[string]osLayer{}
+	for i, d := range w.distributions {
+		maps.Copy(layers, p.collections[i].Layers)
+		more, err := d.parts(store, w.platform, p.collections[i])
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", c.name, err)
+			return nil, err
 		}
-		settings, err := b.settings(ctx, c, built)
-		if err != nil {
-			return nil, fmt.Errorf("%s: querying the flags and feature gates of its binaries: %w", c.name, err)
-		}
-		part, err := programs(b.store, c, w.platform, built, settings)
+		parts = append(parts, more...)
+	}
+	for i, c := range w.components {
+		built := p.components[i]
+		part, err := programs(store, c, w.platform, built.record, built.settings)
 		if err != nil {
 			return nil, err
 		}
 		if part != nil {
 			parts = append(parts, *part)
 		}
-		for _, i := range c.Images {
-			part, err := image(b.store, c, i, w.platform, built, layers)
+		for _, recipe := range c.Images {
+			part, err := image(store, c, recipe, w.platform, built.record, layers)
 			if err != nil {
 				return nil, err
 			}
 			parts = append(parts, part)
 		}
 	}
-	return b.publish(ctx, w, parts)
-}
-
-// distributions collects distribution packages and returns them as bundle parts for hosts and as layers for images.
-func (b *builder) distributions(ctx context.Context, w *bundleSpec, update bool) ([]v1.Descriptor, map[string]osLayer,
-	error) {
-	layers := map[string]osLayer{}
-	var parts []v1.Descriptor
-	for _, d := range w.distributions {
-		got, err := b.collect(ctx, d, update)
-		if err != nil {
-			return nil, nil, err
-		}
-		maps.Copy(layers, got.Layers)
-		more, err := d.parts(b.store, w.platform, got)
-		if err != nil {
-			return nil, nil, err
-		}
-		parts = append(parts, more...)
-	}
-	return parts, layers, nil
+	return parts, nil
 }
 
 func (b *builder) publish(ctx context.Context, w *bundleSpec, parts []v1.Descriptor) (*bundle.Bundle, error) {
@@ -280,27 +308,15 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 	return errors.Join(checkRequirements(ctx, missing, tools, dir), os.RemoveAll(dir))
 }
 
-// once loads the build record for name and key into n. If there is none, or again is true, it calls do and saves the
-// record. If several processes need the same result at once, one builds it and the others wait.
-func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry,
-	do func(dir string, say func(string)) error) error {
-	p := Progress{Component: name, Number: len(b.built) + 1, Total: b.total}
+// once loads the build record for name and key into n, and reports that it is unchanged. If there is none, or again is
+// true, it calls do and saves the record. If several processes need the same result at once, one builds it and the
+// others wait.
+func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry, say func(string),
+	do func(dir string) error) (unchanged bool, err error) {
+	if cached, err := loadRecord(b.store, name, key, n); err != nil || cached && !again {
+		return cached, err
+	}
 	start := time.Now()
-	done := func(unchanged bool) {
-		p.Step, p.Elapsed, p.Done, p.Unchanged = "", time.Since(start), true, unchanged
-		b.built = append(b.built, Built{name, p.Elapsed, unchanged})
-		b.report(p)
-	}
-	say := func(step string) {
-		p.Step, p.Elapsed = step, time.Since(start)
-		b.report(p)
-	}
-	if cached, err := loadRecord(b.store, name, key, n); err != nil {
-		return err
-	} else if cached && !again {
-		done(true)
-		return nil
-	}
 	lock := flock.New(filepath.Join(b.store.Builds(), name+".lock"))
 	held, err := lock.TryLock()
 	if err == nil && !held {
@@ -312,27 +328,20 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 		}
 	}
 	if err != nil || !held {
-		return fmt.Errorf("locking: %w", err)
+		return false, fmt.Errorf("locking: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
-	if cached, err := loadRecord(b.store, name, key, n); err != nil {
-		return err
-	} else if cached && !again {
-		done(true)
-		return nil
+	if cached, err := loadRecord(b.store, name, key, n); err != nil || cached && !again {
+		return cached, err
 	}
 	dir, err := b.store.TempDir()
 	if err != nil {
-		return err
+		return false, err
 	}
-	if err := errors.Join(do(dir, say), os.RemoveAll(dir)); err != nil {
-		return err
+	if err := errors.Join(do(dir), os.RemoveAll(dir)); err != nil {
+		return false, err
 	}
-	if err := saveRecord(b.store, name, key, n); err != nil {
-		return err
-	}
-	done(false)
-	return nil
+	return false, saveRecord(b.store, name, key, n)
 }
 
 // key returns the cache key of a component. The pin file is always hashed under the name go.mod, because the file is
@@ -349,14 +358,14 @@ func (b *builder) key(c Component) (string, error) {
 	return c.key(b.tools, "go")
 }
 
-func (b *builder) component(ctx context.Context, c Component, update bool) (record, error) {
+func (b *builder) component(ctx context.Context, c Component, update bool, task *running) (r record, unchanged bool,
+	err error) {
 	key, err := b.key(c)
 	if err != nil {
-		return record{}, err
+		return record{}, false, err
 	}
-	var r record
-	again := update && len(c.sysrootPackages) > 0
-	err = b.once(ctx, c.name, key, again, &r, func(dir string, say func(string)) error {
+	again, say := update && len(c.sysrootPackages) > 0, task.say
+	unchanged, err = b.once(ctx, c.name, key, again, &r, say, func(dir string) error {
 		sum, err := c.sourceSum()
 		if err != nil {
 			return err
@@ -378,7 +387,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool) (reco
 		if err != nil {
 			return err
 		}
-		built, err := tools.compile(ctx, c, upstream, dir, say)
+		built, err := tools.compile(ctx, c, upstream, dir, task)
 		if err != nil {
 			return err
 		}
@@ -398,21 +407,21 @@ func (b *builder) component(ctx context.Context, c Component, update bool) (reco
 		}
 		return nil
 	})
-	return r, err
+	return r, unchanged, err
 }
 
-func (b *builder) collect(ctx context.Context, d *Distribution, again bool) (collection, error) {
+func (b *builder) collect(ctx context.Context, d *Distribution, again bool, say func(string)) (got collection,
+	unchanged bool, err error) {
 	key, err := d.key(b.tools)
 	if err != nil {
-		return collection{}, err
+		return collection{}, false, err
 	}
-	var got collection
-	err = b.once(ctx, d.name, key, again, &got, func(dir string, say func(string)) error {
+	unchanged, err = b.once(ctx, d.name, key, again, &got, say, func(dir string) (err error) {
 		got, err = b.collectPackages(ctx, d, dir, say)
 		return err
 	})
 	if err != nil {
-		return got, fmt.Errorf("collecting %s packages: %w", d.name, err)
+		return got, false, fmt.Errorf("collecting %s packages: %w", d.name, err)
 	}
-	return got, nil
+	return got, unchanged, nil
 }

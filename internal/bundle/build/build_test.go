@@ -362,29 +362,31 @@ func TestBuildSaysWhichModuleIsMissing(t *testing.T) {
 	}
 }
 
-// An interrupted build leaves a consistent store, and the next build resumes.
+// An interrupted build leaves a consistent store, and the next build keeps what was finished.
 func TestBuildInterrupted(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
 	u.distro(u.work, "v1.0.0")
-	store := filepath.Join(u.work, "store")
-	s, err := bundle.Open(store)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	_, err = Build(ctx, s, Options{Distro: u.work, Platform: platform(), Progress: func(p Progress) {
-		if p.Component == "one" { // "many" has finished by now
-			cancel()
+	for _, finished := range []bool{false, true} {
+		store := filepath.Join(u.work, fmt.Sprint("store-", finished))
+		s, err := bundle.Open(store)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}})
-	if !errors.Is(err, context.Canceled) {
-		t.Fatalf("an interrupted build: %v", err)
-	}
-	checkStore(t, store)
-	if built, _ := build(t, store, u.work); !slices.Equal(built, []string{"one"}) {
-		t.Errorf("the next build built %q", built)
+		ctx, cancel := context.WithCancel(t.Context())
+		_, err = Build(ctx, s, Options{Distro: u.work, Platform: platform(), Progress: func(p Progress) {
+			if p.Component == "many" && p.Done == finished {
+				cancel()
+			}
+		}})
+		cancel()
+		if !errors.Is(err, context.Canceled) {
+			t.Fatalf("an interrupted build: %v", err)
+		}
+		checkStore(t, store)
+		if built, _ := build(t, store, u.work); slices.Contains(built, "many") == finished {
+			t.Errorf("the next build built %q; finished before: %t", built, finished)
+		}
 	}
 }
 

@@ -163,7 +163,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 
 // compile builds all binaries of a component into dir/bin, and returns their paths by name.
 func (t toolchain) compile(ctx context.Context, c Component, upstream, dir string,
-	say func(step string)) (map[string]string, error) {
+	task *running) (map[string]string, error) {
 	bin := filepath.Join(dir, "bin")
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	for _, prog := range c.Programs {
 		switch {
 		case prog.C != "":
-			say("compiling " + prog.C)
+			task.say("compiling " + prog.C)
 			built[prog.Name] = filepath.Join(bin, prog.Name)
 			if err := t.compileC(ctx, c, prog, upstream, built[prog.Name]); err != nil {
 				return nil, err
@@ -212,7 +212,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	}
 	flags := append(slices.Clone(compileFlags), "-modfile="+c.pin.mod, "-overlay="+overlayFile,
 		"-tags="+strings.Join(c.Build.Tags, ","))
-	total, err := t.countPackages(ctx, c, flags, packages, say)
+	total, err := t.countPackages(ctx, c, flags, packages, task.say)
 	if err != nil {
 		return nil, err
 	}
@@ -222,14 +222,15 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	}
 	args := slices.Concat([]string{"build", "-v"}, flags, []string{"-ldflags=" + strings.Join(ldflags, " "), "-o",
 		bin + "/"}, packages)
-	compiled := 0
-	err = t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, func(line string) {
-		if isPackage(line) { // -v prints each compiled package, but not cached ones
-			compiled++
-			say(fmt.Sprintf("compiling package %d of at most %d", compiled, total))
-		}
-	}, "go", args...)
-	return built, err
+	count := 0
+	return built, task.withCompiler(ctx, func() error {
+		return t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, func(line string) {
+			if isPackage(line) { // -v prints each compiled package, but not cached ones
+				count++
+				task.say(fmt.Sprintf("compiling package %d of at most %d", count, total))
+			}
+		}, "go", args...)
+	})
 }
 
 // isPackage reports whether a line of "go build -v" output is an import path.

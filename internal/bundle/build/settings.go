@@ -41,7 +41,7 @@ func (n settingsRecord) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.D
 
 // settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
 // It returns nil if the component has no user-configurable settings.
-func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.Descriptor, error) {
+func (b *builder) settings(ctx context.Context, c Component, built record, say func(string)) (*v1.Descriptor, error) {
 	if queriedBinaries[c.name] == nil {
 		return nil, nil
 	}
@@ -59,9 +59,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 	if cached, err := loadRecord(b.store, name, key, &n); err != nil {
 		return nil, err
 	} else if !cached {
-		b.report(Progress{
-			Component: c.name, Number: len(b.built), Total: b.total, Step: "querying the flags of its binaries",
-		})
+		say("querying the flags of its binaries")
 		dir, err := b.store.TempDir()
 		if err != nil {
 			return nil, err
