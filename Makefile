@@ -25,8 +25,14 @@ VERSIONS = v1.37.1 v1.37.3
 # The version that the benchmark of a minor upgrade starts from.
 OLDER_VERSION = v1.36.8
 
-# Building, linting and testing with the same settings compiles each package only once.
-GOENV = CGO_ENABLED=0 GOFLAGS="$(strip $(GOFLAGS) -trimpath)"
+# Building, linting and testing with the same settings compiles each package only once. Bundles and test/e2e use them
+# too. The programs are stripped, so debug information would only slow the compiler down.
+COMPILE_FLAGS = -trimpath -gcflags=all=-dwarf=false
+GOENV = CGO_ENABLED=0 GOFLAGS="$(strip $(GOFLAGS) $(COMPILE_FLAGS))"
+
+# With 2 GiB of available memory for each CPU, the compiler collects garbage less often, which saves a sixth of its time.
+demo bundles: GC = $(shell awk -v cpus=$$(nproc) \
+	'/^MemAvailable/ && $$2 > cpus * 2 * 1024 * 1024 {print "GOGC=1000 GOMEMLIMIT=1500MiB"}' /proc/meminfo)
 
 MINUTES ?= 60
 
@@ -36,7 +42,7 @@ help: ## list the targets
 
 # The end-to-end tests set BIN to build their own copies of the programs.
 BIN = bin
-GOBUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w"
+GOBUILD = CGO_ENABLED=0 $(GC) $(GO) build $(COMPILE_FLAGS) -ldflags="-s -w"
 
 # The architectures of the hosts that the program can manage. It embeds one agent for each.
 AGENTS ?= $(shell $(GO) env GOARCH)
@@ -85,14 +91,13 @@ install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
 
 .PHONY: bundles
 bundles: bundle-packages build ## build the bundles that tests use, if they changed; WITH=calico,docker adds components to the newest
-	@for v in $(VERSIONS); do echo "building the bundle of Kubernetes $$v"; bin/kubewright bundle build --kubernetes $$v || exit; done
-	$(if $(WITH),bin/kubewright bundle build --with $(WITH))
+	@for v in $(VERSIONS); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --kubernetes $$v || exit; done
+	$(if $(WITH),$(GC) bin/kubewright bundle build --with $(WITH))
 
 .PHONY: demo
 demo: demo-packages build ## bring up a highly available cluster on five local machines, and use it
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w" -o bin/testserver ./test/testserver
-	bin/kubewright bundle build
-	@hack/demo.sh
+	$(GOBUILD) -o bin/testserver ./test/testserver
+	@$(GC) hack/demo.sh
 
 .PHONY: test
 test: test-packages build lint bundles test-unit ## run the tests that every change must pass (root)

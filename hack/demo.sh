@@ -26,7 +26,16 @@ machines() {
 	bin/kubewright machines $set "$@"
 }
 on() { bin/kubewright machines $set ssh "$@"; }
-machines up --count 5
+
+# The machines are created during the build, because the first time they need a root file system.
+machines up --count 5 >"$dir/machines.log" 2>&1 &
+creating=$!
+failed=
+say "\$ kubewright bundle build"
+bin/kubewright bundle build || failed=yes
+wait $creating || failed=yes
+cat "$dir/machines.log" >&2
+[ -z "$failed" ]
 
 # Trust the machines' host keys in advance, to avoid prompts.
 cp "$(bin/kubewright machines list $set -o json | sed -n 's/^ *"knownHosts": "\(.*\)",*$/\1/p')" "$dir/home/.ssh/known_hosts"

@@ -4,7 +4,9 @@
 # Shell commands that prepare a test. Each runs at most once in a run, and does not count as the test's time.
 setups:
   # Every end-to-end test needs the first of these, and one of the two programs.
-  e2e: make test-packages && CGO_ENABLED=0 go test -c -trimpath -vet=off -o bin/e2e.test ./test/e2e
+  e2e: >-
+    make test-packages &&
+    CGO_ENABLED=0 go test -c -trimpath -gcflags=all=-dwarf=false -vet=off -o bin/e2e.test ./test/e2e
   program: make build
   quick-program: make build-quick
 

@@ -42,7 +42,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", filepath.Dir(program),
+	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", filepath.Dir(program),
 		"../testserver")
 	o.write(t, filepath.Join(root, "usr", "local", "proxy.password"), loginPassword)
 	o.write(t, filepath.Join(o.dir, "proxy.password"), loginPassword)

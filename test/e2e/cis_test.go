@@ -41,7 +41,8 @@ func buildKubeBench(t *testing.T) string {
 	t.Helper()
 	const module = "github.com/aquasecurity/kube-bench"
 	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../kubebench", "-trimpath", "-o", dir+"/", module)
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../kubebench", "-trimpath", noDWARF,
+		"-o", dir+"/", module)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building kube-bench: %v\n%s", err, out)

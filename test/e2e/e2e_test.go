@@ -98,12 +98,16 @@ func buildAgent(t testing.TB) string {
 	return path
 }
 
+// noDWARF is one of the Makefile's COMPILE_FLAGS. Without it, go compiles all packages again.
+const noDWARF = "-gcflags=all=-dwarf=false"
+
 // buildProgram builds a Go main package with additional build flags, and returns the path of the program.
 func buildProgram(t testing.TB, pkg string, flags ...string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
 	build := exec.Command("go",
-		slices.Concat([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", program}, flags, []string{pkg})...)
+		slices.Concat([]string{"build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", program}, flags,
+			[]string{pkg})...)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", pkg, err, out)

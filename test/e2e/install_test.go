@@ -85,7 +85,7 @@ func TestGoInstall(t *testing.T) {
 	install.Env = append(os.Environ(), "GOBIN="+dir, "GOMODCACHE="+dir+"/modules", "GOPROXY="+proxies,
 		"GOPRIVATE=github.com/kubewright", "GIT_CONFIG_GLOBAL="+gitConfig, "GIT_CONFIG_NOSYSTEM=1",
 		"GIT_ALLOW_PROTOCOL=file", "CGO_ENABLED=0",
-		"GOFLAGS=-modcacherw -trimpath") // -trimpath reuses the packages that "make build" compiled
+		"GOFLAGS=-modcacherw -trimpath "+noDWARF) // reuses the packages that "make build" compiled
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("go install: %v\n%s", err, out)
 	}

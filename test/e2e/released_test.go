@@ -23,7 +23,7 @@ func releasedProgram(t testing.TB, release string) (program, source string) {
 	t.Helper()
 	source, program = t.TempDir(), filepath.Join(t.TempDir(), "kubewright")
 	must(t, "sh", "-c", "git -C ../.. archive "+release+" | tar -x -C "+source)
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, "./cmd/kubewright")
+	build := exec.Command("go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", program, "./cmd/kubewright")
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building kubewright at %s: %v\n%s", release, err, out)

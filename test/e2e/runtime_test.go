@@ -137,7 +137,7 @@ func TestRuntime(t *testing.T) {
 func (o operator) servesRegistry(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", dir, "../testserver")
+	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", dir, "../testserver")
 	o.write(t, filepath.Join(dir, "password"), loginPassword)
 	o.copyTo(t, "m1", dir, "/root/test")
 	o.on(t, "m1", "systemd-run -u registry /root/test/testserver registry 5000 /root/test/password && "+

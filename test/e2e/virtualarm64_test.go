@@ -117,8 +117,8 @@ func buildWithBothAgents(t *testing.T) string {
 func arm64TestImage(t *testing.T) string {
 	t.Helper()
 	t.Log("building the test server for arm64")
-	return must(t, "env", "CGO_ENABLED=0", "GOARCH=arm64", "go", "run", "-trimpath", "-exec=qemu-aarch64-static",
-		"../testserver", "image")
+	return must(t, "env", "CGO_ENABLED=0", "GOARCH=arm64", "go", "run", "-trimpath", noDWARF,
+		"-exec=qemu-aarch64-static", "../testserver", "image")
 }
 
 // dataWithBothPlatforms returns a value for XDG_DATA_HOME whose store has the newest version for amd64 and arm64. The

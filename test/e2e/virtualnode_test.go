@@ -179,7 +179,7 @@ exec sleep infinity`
 // /work-in. It is stopped when the test ends.
 func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	t.Helper()
-	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image")
+	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", noDWARF, "../testserver", "image")
 	return o.startVM(t, image, "VM_CPUS=4", "VM_MEM=6144", "VM_TIMEOUT=3000")
 }
 

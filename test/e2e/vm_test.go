@@ -122,7 +122,7 @@ func otherCgroups(t *testing.T) string {
 // test must pass. env overrides the settings of vm-run.sh.
 func testInVM(t *testing.T, dir, command, test string, env ...string) {
 	t.Helper()
-	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-tags", "ownkernel", "-o",
+	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", noDWARF, "-tags", "ownkernel", "-o",
 		filepath.Join(dir, "e2e.test"), ".")
 	env = append([]string{"VM_CGROUP=" + otherCgroups(t), "VM_TIMEOUT=2400"}, env...)
 	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir, "export KUBEWRIGHT=/work-in/kubewright; "+command)

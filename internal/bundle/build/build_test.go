@@ -173,6 +173,8 @@ func TestBuild(t *testing.T) {
 		// The user's Go settings must not affect the result.
 		t.Setenv("GOFLAGS", "-race")
 		t.Setenv("GOAMD64", "v3")
+		t.Setenv("GOGC", "1000")
+		t.Setenv("GOMEMLIMIT", "1500MiB")
 		config := filepath.Join(u.work, "goenv")
 		write(t, config, "GOFLAGS=-race\nGOAMD64=v3\nGOFIPS140=latest\nCGO_CFLAGS=-O0\n")
 		t.Setenv("GOENV", config)

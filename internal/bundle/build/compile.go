@@ -77,10 +77,13 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 }
 
 // env returns the environment for the go command and the C compiler. It drops the user's compiler settings, except for
-// those in userSettings.
+// those in userSettings and those of the garbage collector, which affect only the compiler's speed and memory.
 func (t toolchain) env(cgo bool) []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		name, _, _ := strings.Cut(v, "=")
+		if name == "GOGC" || name == "GOMEMLIMIT" {
+			return false
+		}
 		for _, prefix := range []string{"GO", "CGO_", "LC_", "PKG_CONFIG"} {
 			if strings.HasPrefix(name, prefix) {
 				return true
