@@ -60,7 +60,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
 		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
 		// it runs on control plane nodes
-		Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
+		Needs:    []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
+		Provides: []plan.Goal{component.ServingCertificates},
 	}}, nil
 }
 

@@ -58,6 +58,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
+	if !in.Running {
+		// A scrape fails until kubelets have serving certificates, and metrics-server tries again only after 15 s.
+		step.Needs = append(step.Needs, component.ServingCertificates)
+	}
 	return []plan.Step{step}, nil
 }
 
