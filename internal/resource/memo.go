@@ -1,6 +1,9 @@
 package resource
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Memo shares the results of expensive reads among the resources that are observed for one plan. It must not outlive
 // that observation, or be used while resources are applied. A nil Memo shares nothing.
@@ -14,4 +17,25 @@ func Memoize[T any](m *Memo, key any, read func() (T, error)) (T, error) {
 	}
 	once, _ := m.results.LoadOrStore(key, sync.OnceValues(read))
 	return once.(func() (T, error))()
+}
+
+// ShareReads gives env a Memo, and makes it query systemd only once for each unit.
+func (env *Env) ShareReads() {
+	env.Memo = &Memo{}
+	env.Systemd = sharedSystemd{env.Systemd, env.Memo}
+}
+
+type sharedSystemd struct {
+	Systemd
+	memo *Memo
+}
+
+func (s sharedSystemd) Unit(ctx context.Context, name string) (UnitState, error) {
+	type key string
+	return Memoize(s.memo, key(name), func() (UnitState, error) { return s.Systemd.Unit(ctx, name) })
+}
+
+func (s sharedSystemd) Service(ctx context.Context, name string) (ServiceState, error) {
+	type key string
+	return Memoize(s.memo, key(name), func() (ServiceState, error) { return s.Systemd.Service(ctx, name) })
 }

@@ -26,16 +26,38 @@ const SuspendedReason = "is suspended (SIGSTOP or a frozen cgroup)"
 // ContainerProcess returns the process with the lowest ID in a running container. The result found is false if the
 // container has no process. All runtimes put the container's ID into the name of its cgroup.
 func ContainerProcess(env *Env, container string) (first Process, found bool) {
+	type key struct{}
+	shared := true
+	all, _ := Memoize(env.Memo, key{}, func() (cgroups, error) {
+		shared = false
+		return readCgroups(env), nil
+	})
+	if first, found = all.firstIn(container); !found && shared {
+		return readCgroups(env).firstIn(container) // the container may be newer than the shared list
+	}
+	return first, found
+}
+
+// cgroups holds the content of /proc/PID/cgroup for all processes.
+type cgroups map[Process]string
+
+func readCgroups(env *Env) cgroups {
+	all := cgroups{}
 	names, _ := env.Files.List("/proc")
 	for _, name := range names {
-		id, err := strconv.Atoi(name)
-		if err != nil || found && Process(id) > first {
-			continue
+		if id, err := strconv.Atoi(name); err == nil {
+			content, _ := ReadFile(env, Process(id).Path("cgroup"))
+			all[Process(id)] = string(content)
 		}
-		cgroups, _ := ReadFile(env, Process(id).Path("cgroup"))
+	}
+	return all
+}
+
+func (all cgroups) firstIn(container string) (first Process, found bool) {
+	for p, text := range all {
 		// CRI-O runs a monitor for each container, in a cgroup with a similar name.
-		if text := string(cgroups); strings.Contains(text, container) && !strings.Contains(text, "conmon-"+container) {
-			first, found = Process(id), true
+		if (!found || p < first) && strings.Contains(text, container) && !strings.Contains(text, "conmon-"+container) {
+			first, found = p, true
 		}
 	}
 	return first, found

@@ -20,7 +20,7 @@ const observers = 4
 // Observe observes all steps, several at a time.
 func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*protocol.ObserveReply, error) {
 	env := a.env()
-	env.Memo = &resource.Memo{}
+	env.ShareReads()
 	boot, err := resource.BootID(env)
 	if err != nil {
 		return nil, explainError(err)

@@ -29,19 +29,12 @@ const (
 
 // Read returns the declared mounts of a host, and the targets of symbolic links on the way to some directories.
 func Read(env *resource.Env, dirs ...string) (facts.Mounts, error) {
-	content, err := resource.ReadUpTo(env, mountTable, maxMountTable)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return facts.Mounts{}, fmt.Errorf("reading %s: %w", mountTable, err)
-	}
-	h := host{env: env}
-	if h.table, err = parseMountTable(content); err != nil {
-		return facts.Mounts{}, fmt.Errorf("parsing %s: %w", mountTable, err)
-	}
-	declared, err := h.declared()
+	type key struct{}
+	h, err := resource.Memoize(env.Memo, key{}, func() (host, error) { return readHost(env) })
 	if err != nil {
 		return facts.Mounts{}, err
 	}
-	all := facts.Mounts{Declared: declared}
+	all := facts.Mounts{Declared: h.mounts}
 	for _, dir := range dirs {
 		if targets := h.follow(dir); len(targets) > 0 {
 			if all.Links == nil {
@@ -53,10 +46,24 @@ func Read(env *resource.Env, dirs ...string) (facts.Mounts, error) {
 	return all, nil
 }
 
-// host is a machine with its current mounts, in the order in which they were mounted.
+// host is a machine with its mounts.
 type host struct {
-	env   *resource.Env
-	table []*mountinfo.Info
+	env    *resource.Env
+	table  []*mountinfo.Info // current mounts, in the order in which they were mounted
+	mounts []facts.DeclaredMount
+}
+
+func readHost(env *resource.Env) (host, error) {
+	content, err := resource.ReadUpTo(env, mountTable, maxMountTable)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return host{}, fmt.Errorf("reading %s: %w", mountTable, err)
+	}
+	h := host{env: env}
+	if h.table, err = parseMountTable(content); err != nil {
+		return host{}, fmt.Errorf("parsing %s: %w", mountTable, err)
+	}
+	h.mounts, err = h.declared()
+	return h, err
 }
 
 // declared returns the mounts in fstab and in unit files. Entries with noauto and disabled units count, because systemd
