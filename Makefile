@@ -30,7 +30,7 @@ OLDER_VERSION = v1.36.8
 COMPILE_FLAGS = -trimpath -gcflags=all=-dwarf=false
 GOENV = CGO_ENABLED=0 GOFLAGS="$(strip $(GOFLAGS) $(COMPILE_FLAGS))"
 
-# With 2 GiB of available memory for each CPU, the compiler collects garbage less often, which saves a sixth of its time.
+# With 2 GiB of available memory for each CPU, the compiler collects garbage less often, which saves a tenth of its time.
 demo bundles: GC = $(shell awk -v cpus=$$(nproc) \
 	'/^MemAvailable/ && $$2 > cpus * 2 * 1024 * 1024 {print "GOGC=1000 GOMEMLIMIT=1500MiB"}' /proc/meminfo)
 

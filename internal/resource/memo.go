@@ -25,6 +25,7 @@ func (env *Env) ShareReads() {
 	env.Systemd = sharedSystemd{env.Systemd, env.Memo}
 }
 
+// sharedSystemd returns the first answer for each unit to all callers.
 type sharedSystemd struct {
 	Systemd
 	memo *Memo

@@ -176,7 +176,7 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result,
 		return nil, err
 	}
 	made := products{collections: make([]collection, len(w.distributions)),
-		components: make([]compiled, len(w.components))}
+		components: make([]componentResult, len(w.components))}
 	built, err := runTasks(ctx, b.tasks(w, update, made), b.report)
 	if err != nil {
 		return nil, err
@@ -192,25 +192,25 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result,
 // products holds the results of a build's tasks, in the order of the bundle's definition.
 type products struct {
 	collections []collection
-	components  []compiled
+	components  []componentResult
 }
 
-// compiled is a built component.
-type compiled struct {
+// componentResult holds the binaries and settings of a built component.
+type componentResult struct {
 	record   record
 	settings *v1.Descriptor // nil if the bundle records none
 }
 
-// tasks returns the tasks that fill into.
+// tasks returns one task for each distribution and component. Each task stores its result in products.
 func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task) {
 	for i, d := range w.distributions {
-		tasks = append(tasks, task{d.name, func(ctx context.Context, r *running) (unchanged bool, err error) {
+		tasks = append(tasks, task{d.name, func(ctx context.Context, r *taskRun) (unchanged bool, err error) {
 			into.collections[i], unchanged, err = b.collect(ctx, d, update, r.say)
 			return unchanged, err
 		}})
 	}
 	for i, c := range w.components {
-		tasks = append(tasks, task{c.name, func(ctx context.Context, r *running) (bool, error) {
+		tasks = append(tasks, task{c.name, func(ctx context.Context, r *taskRun) (bool, error) {
 			built, unchanged, err := b.component(ctx, c, update, r)
 			if err != nil {
 				return false, fmt.Errorf("%s: %w", c.name, err)
@@ -219,7 +219,7 @@ func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task
 			if err != nil {
 				return false, fmt.Errorf("%s: querying the flags and feature gates of its binaries: %w", c.name, err)
 			}
-			into.components[i] = compiled{built, settings}
+			into.components[i] = componentResult{built, settings}
 			return unchanged, nil
 		}})
 	}
@@ -308,9 +308,9 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 	return errors.Join(checkRequirements(ctx, missing, tools, dir), os.RemoveAll(dir))
 }
 
-// once loads the build record for name and key into n, and reports that it is unchanged. If there is none, or again is
-// true, it calls do and saves the record. If several processes need the same result at once, one builds it and the
-// others wait.
+// once loads the build record for name and key into n. If there is none, or again is true, it calls do and saves the
+// record; otherwise unchanged is true. If several processes need the same result at once, one builds it and the others
+// wait.
 func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry, say func(string),
 	do func(dir string) error) (unchanged bool, err error) {
 	if cached, err := loadRecord(b.store, name, key, n); err != nil || cached && !again {
@@ -358,7 +358,7 @@ func (b *builder) key(c Component) (string, error) {
 	return c.key(b.tools, "go")
 }
 
-func (b *builder) component(ctx context.Context, c Component, update bool, task *running) (r record, unchanged bool,
+func (b *builder) component(ctx context.Context, c Component, update bool, task *taskRun) (r record, unchanged bool,
 	err error) {
 	key, err := b.key(c)
 	if err != nil {

@@ -166,7 +166,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 
 // compile builds all binaries of a component into dir/bin, and returns their paths by name.
 func (t toolchain) compile(ctx context.Context, c Component, upstream, dir string,
-	task *running) (map[string]string, error) {
+	task *taskRun) (map[string]string, error) {
 	bin := filepath.Join(dir, "bin")
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		return nil, err

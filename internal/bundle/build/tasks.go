@@ -16,11 +16,11 @@ const tasksAtOnce = 2
 type task struct {
 	name string
 	// do reports whether the result was already in the store.
-	do func(context.Context, *running) (unchanged bool, err error)
+	do func(context.Context, *taskRun) (unchanged bool, err error)
 }
 
-// running is a task in progress.
-type running struct {
+// taskRun reports the progress of a running task, and gives it access to the compiler.
+type taskRun struct {
 	progress Progress
 	start    time.Time // moved forward by the time spent waiting for the compiler
 	report   func(Progress)
@@ -40,7 +40,7 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			r := &running{Progress{Component: t.name, Number: i + 1, Total: len(tasks)}, time.Now(), ordered.update,
+			r := &taskRun{Progress{Component: t.name, Number: i + 1, Total: len(tasks)}, time.Now(), ordered.update,
 				compiler}
 			unchanged, err := t.do(ctx, r)
 			if err != nil {
@@ -56,14 +56,14 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 }
 
 // say reports the task's current step.
-func (r *running) say(step string) {
+func (r *taskRun) say(step string) {
 	r.progress.Step, r.progress.Elapsed = step, time.Since(r.start)
 	r.report(r.progress)
 }
 
 // withCompiler calls compile while no other task compiles. Two go commands at once would need twice the memory, and
 // would both compile the packages that they share.
-func (r *running) withCompiler(ctx context.Context, compile func() error) error {
+func (r *taskRun) withCompiler(ctx context.Context, compile func() error) error {
 	r.say("waiting for the compiler")
 	since := time.Now()
 	if err := r.compiler.Acquire(ctx, 1); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // timed returns a task that downloads, compiles and stores for the given numbers of seconds.
 func timed(name string, download, compile, store time.Duration) task {
-	return task{name, func(ctx context.Context, r *running) (bool, error) {
+	return task{name, func(ctx context.Context, r *taskRun) (bool, error) {
 		time.Sleep(download * time.Second)
 		err := r.withCompiler(ctx, func() error {
 			time.Sleep(compile * time.Second)
@@ -53,12 +53,12 @@ func TestTasksOverlapButCompileInTurn(t *testing.T) {
 func TestTasksStopAtFirstError(t *testing.T) {
 	broken := errors.New("broken")
 	_, err := runTasks(t.Context(), []task{
-		{"slow", func(ctx context.Context, _ *running) (bool, error) {
+		{"slow", func(ctx context.Context, _ *taskRun) (bool, error) {
 			<-ctx.Done()
 			return false, ctx.Err()
 		}},
-		{"broken", func(context.Context, *running) (bool, error) { return false, broken }},
-		{"later", func(context.Context, *running) (bool, error) {
+		{"broken", func(context.Context, *taskRun) (bool, error) { return false, broken }},
+		{"later", func(context.Context, *taskRun) (bool, error) {
 			t.Error("a task started after the error")
 			return false, nil
 		}},
