@@ -363,6 +363,11 @@ tests:
     needs: [bundles]
     covers: [ipv6, test/e2e/upstream_test.go, test/e2e/upstreambuild_test.go, test/upstream]
     timeout: 30m
+  - name: TestConformance
+    needs: [bundles]
+    covers: [all, test/e2e/conformance_test.go, test/e2e/conformanceimages_test.go, test/e2e/upstreambuild_test.go,
+      test/e2e/testdata/conformance-layers.sh, test/upstream]
+    timeout: 2h
   - name: TestIPv4First
     needs: [addons]
     covers: [ipv6, distro/metallb]

@@ -52,7 +52,7 @@ func (s origin) host() string { return s.Listener.Addr().String() }
 
 func (s origin) tag(t *testing.T, repositoryAndTag string) name.Tag {
 	t.Helper()
-	tag, err := name.NewTag(s.host() + "/" + repositoryAndTag)
+	tag, err := name.NewTag(s.host()+"/"+repositoryAndTag, name.Insecure)
 	noError(t, err)
 	return tag
 }

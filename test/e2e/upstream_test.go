@@ -36,7 +36,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	}
 	bin := buildUpstream(t)
 	cases := upstreamCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
-	reasons := knownFailures(t, "Known failures", cases)
+	reasons := knownFailures(t, "Known network failures", cases)
 	if cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) }); len(cases) == 0 {
 		t.Fatalf("-upstream-cases: no case matches %s", only)
 	}

@@ -21,9 +21,17 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// buildUpstream returns a directory with the binaries upstream and agnhost. It uses the same flags and environment as
-// internal/bundle/build/compile.go, so that most packages are already in the build cache from the bundle build.
+// buildUpstream returns a directory with the binaries upstream and agnhost.
 func buildUpstream(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	compileUpstream(t, "build", "-o", dir+"/", "./...")
+	return dir
+}
+
+// compileUpstream runs "go build" or "go test" in test/upstream. It uses the same flags and environment as
+// internal/bundle/build/compile.go, so that most packages are already in the build cache from the bundle build.
+func compileUpstream(t *testing.T, command string, args ...string) {
 	t.Helper()
 	var places map[string]string
 	if err := json.Unmarshal([]byte(must(t, "go", "env", "-json", "GOAUTH", "GOCACHE", "GOCACHEPROG", "GOINSECURE",
@@ -31,19 +39,18 @@ func buildUpstream(t *testing.T) string {
 		&places); err != nil {
 		t.Fatal(err)
 	}
-	dir, start := t.TempDir(), time.Now()
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../upstream", "-trimpath", "-buildvcs=false",
-		"-mod=readonly", "-gcflags=all=-dwarf=false", "-ldflags=-s -w -buildid=", "-o", dir+"/", "./...")
+	start := time.Now()
+	build := exec.CommandContext(t.Context(), "go", append([]string{command, "-C", "../upstream", "-trimpath",
+		"-buildvcs=false", "-mod=readonly", noDWARF, "-ldflags=-s -w -buildid="}, args...)...)
 	build.Env = append(slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(GO|CGO_)`).MatchString),
 		"GOENV=off", "CGO_ENABLED=0", "LC_ALL=C")
 	for setting, value := range places {
 		build.Env = append(build.Env, setting+"="+value)
 	}
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building test/upstream: %v\n%s", err, out)
+		t.Fatalf("compiling in test/upstream: %v\n%s", err, out)
 	}
-	t.Logf("%5.1fs  building test/upstream", time.Since(start).Seconds())
-	return dir
+	t.Logf("%5.1fs  compiling %s in test/upstream", time.Since(start).Seconds(), args[len(args)-1])
 }
 
 // upstreamLayer is a script that writes a tar archive of the tools that the cases run in Pods: Debian packages,
