@@ -26,9 +26,24 @@ unpack() {
 	printf '%s\n' root:x:0: nogroup:x:65534: >"$1/etc/group"
 }
 
-# Debian patches BusyBox's shell to drop variables with names such as data-1, which the ConfigMap cases set.
-unpack busybox bash,netbase
-ln -sf bash busybox/bin/sh
+# Debian patches BusyBox's shell to drop variables with names such as data-1, which the ConfigMap cases set. Another
+# shell cannot replace it, because one case compares BusyBox's error message. The shell is therefore compiled from the
+# unpatched archive in Debian's source package.
+unpack busybox netbase
+mkdir -p shell/sources shell/lists/partial
+sed 's/^Types:.*/Types: deb-src/; s/^deb /deb-src /' $sources >"shell/sources/${sources##*/}"
+(
+	cd shell
+	set -- -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$PWD/sources" \
+		-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD"
+	apt-get "$@" update
+	apt-get "$@" source --download-only busybox
+	cat busybox_*.orig.tar.bz2 | chroot ../busybox busybox bzcat | tar -x --strip-components=1
+	make defconfig >/dev/null
+	./make_single_applets.sh ASH
+)
+mv shell/busybox_ASH busybox/bin/sh
+rm -rf shell
 
 unpack tools bash,bind9-dnsutils,curl,iproute2,libc-bin,netbase,netcat-openbsd,nginx,socat
 ln -sf nc.openbsd tools/bin/nc
