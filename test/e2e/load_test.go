@@ -42,6 +42,7 @@ func (o operator) loaded(t testing.TB) *load {
 	o.deployService(t, "m1")
 	o.on(t, "m1", "cat <<'EOF' | "+kubectl+"apply -f -\n"+guarded+"EOF")
 	o.kube(t, "rollout status statefulset/stateful --timeout=5m")
+	o.keepEtcdLogs(t, "m1")
 	return &load{o, o.writes(t, "m4"), o.queriesService(t, "m4"), time.Now()}
 }
 
@@ -63,7 +64,27 @@ func (l *load) unnoticed(t testing.TB, what string) {
 	if n := l.failed(t, what); n > 0 {
 		t.Errorf("%s: %d requests failed", what, n)
 		l.o.logHealthChecks(t, "m4")
+		l.o.logElections(t, "m1")
 	}
+}
+
+// keptEtcdLogs is the directory on a machine in which keepEtcdLogs collects logs.
+const keptEtcdLogs = "/var/log/kept-etcd"
+
+// keepEtcdLogs hard-links the logs of a machine's etcd member until the machine stops, because the kubelet deletes the
+// logs of a replaced Pod.
+func (o operator) keepEtcdLogs(t testing.TB, machine string) {
+	t.Helper()
+	o.on(t, machine, "mkdir "+keptEtcdLogs+" && systemd-run -q sh -c "+
+		"'while true; do cp -rLlf /var/log/pods/kube-system_etcd-* "+keptEtcdLogs+"; sleep 5; done'")
+}
+
+// logElections logs the leader changes in the kept logs of a machine's etcd member. etcd drops the writes that it
+// receives during a leadership transfer.
+func (o operator) logElections(t testing.TB, machine string) {
+	t.Helper()
+	t.Log(o.try(t, machine, "grep -rhE 'transfer leadership|MsgTimeoutNow|(lost|elected|changed) leader' "+
+		keptEtcdLogs+" | sort | tail -n 40").Stdout)
 }
 
 // logHealthChecks logs when and why a machine's load balancer marked API servers as down, and the load average. This
