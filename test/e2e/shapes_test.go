@@ -201,10 +201,8 @@ func TestEtcdClusters(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	o.on(t, "m3", "rm /root/etcd-events.yaml")
-	f.machines(t, "kill", "m4")
-	o.kube(t, "create configmap without-one")
-	f.machines(t, "start", "m4")
-	o.planEmpty(t)
+	o.checkFollowerLoss(t, "m3", "m4", "m5")
+	o.checkLeaderLoss(t, "m3", "m4", "m5")
 
 	// Two of the three events members lose their data, and the events etcd is recovered from the third.
 	o.event(t, "kept")
@@ -230,6 +228,42 @@ func TestEtcdClusters(t *testing.T) {
 	if now := o.runningContainerID(t, "m3", "etcd"); now != before {
 		t.Error("the etcd member on m3 restarted when its host became a node")
 	}
+}
+
+// checkFollowerLoss kills the host of an etcd follower. The next write must succeed.
+func (o operator) checkFollowerLoss(t *testing.T, members ...string) {
+	t.Helper()
+	follower := members[0]
+	if follower == o.leader(t, members...) {
+		follower = members[1]
+	}
+	o.machines(t, "kill", follower)
+	o.kube(t, "create configmap without-follower")
+	o.machines(t, "start", follower)
+	o.planEmpty(t)
+}
+
+// checkLeaderLoss kills the host of the etcd leader. Writes must resume after the election, and after the API servers
+// have closed their connections to the host, which their keepalives ensure within 40 s.
+func (o operator) checkLeaderLoss(t *testing.T, members ...string) {
+	t.Helper()
+	leader := o.leader(t, members...)
+	start := time.Now()
+	o.machines(t, "cut", leader) // otherwise the kernel would tell the peers that the connections are closed
+	o.machines(t, "kill", leader)
+	// API servers use the members in turn, so one successful write proves too little.
+	const writes = "for i in $(seq 10); do " + kubectl +
+		"create -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {generateName: without-leader-}}' || exit; done"
+	noError(t, poll(t, time.Minute, "ten writes in a row", func() error {
+		if r := o.try(t, "m1", writes); r.ExitCode != 0 {
+			return errors.New(r.Stderr)
+		}
+		return nil
+	}))
+	t.Logf("ten writes in a row succeeded %.0f s after the etcd leader lost power", time.Since(start).Seconds())
+	o.machines(t, "start", leader)
+	o.machines(t, "heal", leader)
+	o.planEmpty(t)
 }
 
 // TestFourthReference builds the cluster in docs/examples/routed.yaml, with one control plane node and two workers. A
