@@ -148,7 +148,7 @@ tests:
 
   # Local machines, SSH and packages
   - name: TestMachines
-    covers: [internal/machines, test/e2e/machines_test.go]
+    covers: [internal/machines, test/e2e/machines_test.go, test/e2e/machineskill_test.go]
   - name: TestNothingLeaves
     covers: [internal/machines, test/e2e/isolation_test.go]
   - name: TestNothingLeavesIPv6

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 )
 
@@ -170,7 +171,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 			if err := s.powerOn(ctx, m, g); err != nil {
 				return err
 			}
-		} else if err := g.limit(m.CPUs, m.Memory); err != nil {
+		} else if err := s.refresh(m, g); err != nil {
 			return err
 		}
 		if slices.Contains(cutFrom(st.Cuts, m.Name), allPeers) {
@@ -186,6 +187,14 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 		}
 		return nil
 	})
+}
+
+// refresh sets the limits of a running machine, and reconnects it in case a Kill was interrupted.
+func (s *Set) refresh(m machine, g cgroup) error {
+	if err := g.limit(m.CPUs, m.Memory); err != nil {
+		return err
+	}
+	return s.setPorts(netlink.LinkSetUp, []machine{m})
 }
 
 func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
@@ -309,10 +318,16 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 	})
 }
 
-// Kill cuts the power of the named machines, or all if none are named, without warning their processes. Unlike in a
-// real power failure, unsynced writes are not lost, because they are in the container host's page cache.
+// Kill cuts the power of the named machines, or all if none are named, without warning their processes or peers. Unlike
+// in a real power failure, unsynced writes are not lost, because they are in the container host's page cache.
 func (s *Set) Kill(ctx context.Context, names ...string) error {
-	return s.withMachines(ctx, names, func(_ state, picked []machine) error { return s.kill(ctx, picked) })
+	return s.withMachines(ctx, names, func(_ state, picked []machine) error {
+		// The kernel outlives the machines, and would tell their peers that the connections are closed.
+		if err := s.setPorts(netlink.LinkSetDown, picked); err != nil {
+			return err
+		}
+		return s.kill(ctx, picked)
+	})
 }
 
 func (s *Set) kill(ctx context.Context, picked []machine) error {

@@ -77,13 +77,21 @@ func (s *Set) connectNetwork(st state) error {
 	return s.applyTraffic(st.Cuts)
 }
 
-func (s *Set) ensureNetns() (netns.NsHandle, error) {
+// openNetns opens the set's network namespace, and reports whether it exists.
+func (s *Set) openNetns() (netns.NsHandle, bool) {
 	if ns, err := netns.GetFromPath(s.netnsPath()); err == nil {
 		var fsinfo unix.Statfs_t
 		if unix.Fstatfs(int(ns), &fsinfo) == nil && fsinfo.Type == unix.NSFS_MAGIC {
-			return ns, nil
+			return ns, true
 		}
 		ns.Close() // the file is no longer a namespace mount, after an interrupted run or a reboot
+	}
+	return netns.None(), false
+}
+
+func (s *Set) ensureNetns() (netns.NsHandle, error) {
+	if ns, ok := s.openNetns(); ok {
+		return ns, nil
 	}
 	if err := s.removeNetns(); err != nil {
 		return 0, err
@@ -219,6 +227,27 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 		return 0, fmt.Errorf("connecting machine %s to the bridge: %w", m.Name, err)
 	}
 	return own, nil
+}
+
+// setPorts calls set with the bridge port of each machine. A machine that is off may have no port.
+func (s *Set) setPorts(set func(netlink.Link) error, machines []machine) error {
+	ns, ok := s.openNetns()
+	if !ok {
+		return nil
+	}
+	defer ns.Close()
+	return inNetns(ns, func() error {
+		for _, m := range machines {
+			port, err := netlink.LinkByName(m.port())
+			if err == nil {
+				err = set(port)
+			}
+			if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) {
+				return fmt.Errorf("changing the link state of machine %s: %w", m.Name, err)
+			}
+		}
+		return nil
+	})
 }
 
 // shape sets the bandwidth of a machine's link. Each direction is limited at its sending end.

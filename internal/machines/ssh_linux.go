@@ -217,7 +217,8 @@ func (s *Set) writeSSHFiles(n network) error {
 	}
 	fmt.Fprintf(&config,
 		"Host *\n  User root\n  IdentityFile %s\n  IdentitiesOnly yes\n  UserKnownHostsFile %s\n"+
-			"  GlobalKnownHostsFile /dev/null\n  StrictHostKeyChecking yes\n  LogLevel ERROR\n",
+			"  GlobalKnownHostsFile /dev/null\n  StrictHostKeyChecking yes\n  LogLevel ERROR\n"+
+			"  ServerAliveInterval 15\n", // ends the sessions of a machine that has lost power
 		s.IdentityFile(), s.KnownHosts())
 	if err := writeFile(s.SSHConfig(), []byte(config.String()), 0o600); err != nil {
 		return err

@@ -42,6 +42,8 @@ func TestMachines(t *testing.T) {
 		{"cut and heal", testCut},
 		{"limit", testLimit},
 		{"power", testPower},
+		{"kill is silent", testKillIsSilent},
+		{"interrupted kill", testInterruptedKill},
 		{"up again", testUpAgain},
 		{"reset", testReset},
 		{"down of one machine", testDownOne},

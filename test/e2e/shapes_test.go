@@ -201,8 +201,10 @@ func TestEtcdClusters(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	o.on(t, "m3", "rm /root/etcd-events.yaml")
-	o.checkFollowerLoss(t, "m3", "m4", "m5")
-	o.checkLeaderLoss(t, "m3", "m4", "m5")
+	members := []string{"m3", "m4", "m5"}
+	o.checkFollowerCrash(t, o.follower(t, members...))
+	o.checkMemberLoss(t, "follower", o.follower(t, members...))
+	o.checkMemberLoss(t, "leader", o.leader(t, members...))
 
 	// Two of the three events members lose their data, and the events etcd is recovered from the third.
 	o.event(t, "kept")
@@ -230,39 +232,41 @@ func TestEtcdClusters(t *testing.T) {
 	}
 }
 
-// checkFollowerLoss kills the host of an etcd follower. The next write must succeed.
-func (o operator) checkFollowerLoss(t *testing.T, members ...string) {
+// follower returns a member that is not the etcd leader.
+func (o operator) follower(t *testing.T, members ...string) string {
 	t.Helper()
-	follower := members[0]
-	if follower == o.leader(t, members...) {
-		follower = members[1]
+	if members[0] == o.leader(t, members...) {
+		return members[1]
 	}
-	o.machines(t, "kill", follower)
+	return members[0]
+}
+
+// checkFollowerCrash kills an etcd follower, which closes its connections. The next write must succeed.
+func (o operator) checkFollowerCrash(t *testing.T, follower string) {
+	t.Helper()
+	o.on(t, follower, "systemctl stop kubelet && crictl stop --timeout 0 "+o.runningContainerID(t, follower, "etcd"))
 	o.kube(t, "create configmap without-follower")
-	o.machines(t, "start", follower)
+	o.on(t, follower, "systemctl start kubelet")
 	o.planEmpty(t)
 }
 
-// checkLeaderLoss kills the host of the etcd leader. Writes must resume after the election, and after the API servers
+// checkMemberLoss cuts the power of an etcd host. Writes must resume after any election, and after the API servers
 // have closed their connections to the host, which their keepalives ensure within 40 s.
-func (o operator) checkLeaderLoss(t *testing.T, members ...string) {
+func (o operator) checkMemberLoss(t *testing.T, role, member string) {
 	t.Helper()
-	leader := o.leader(t, members...)
 	start := time.Now()
-	o.machines(t, "cut", leader) // otherwise the kernel would tell the peers that the connections are closed
-	o.machines(t, "kill", leader)
+	o.machines(t, "kill", member)
 	// API servers use the members in turn, so one successful write proves too little.
 	const writes = "for i in $(seq 10); do " + kubectl +
-		"create -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {generateName: without-leader-}}' || exit; done"
+		"create -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {generateName: without-member-}}' || exit; done"
 	noError(t, poll(t, time.Minute, "ten writes in a row", func() error {
 		if r := o.try(t, "m1", writes); r.ExitCode != 0 {
 			return errors.New(r.Stderr)
 		}
 		return nil
 	}))
-	t.Logf("ten writes in a row succeeded %.0f s after the etcd leader lost power", time.Since(start).Seconds())
-	o.machines(t, "start", leader)
-	o.machines(t, "heal", leader)
+	t.Logf("ten writes in a row succeeded %.0f s after the etcd %s lost power", time.Since(start).Seconds(), role)
+	o.machines(t, "start", member)
 	o.planEmpty(t)
 }
 
