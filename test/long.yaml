@@ -289,6 +289,9 @@ tests:
   - name: TestEtcdElection
     needs: [bundles]
     covers: [etcd, test/e2e/etcd_test.go]
+  - name: TestEtcdLock
+    needs: [bundles]
+    covers: [etcd, test/e2e/etcd_test.go, test/e2e/etcdlock_test.go]
   - name: TestEtcdRollback
     needs: [bundles]
     covers: [etcd, test/e2e/stale_test.go]

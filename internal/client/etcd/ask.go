@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 )
 
@@ -24,6 +25,9 @@ const (
 	electionTime = 5 * time.Second
 	// electionPause is the time between retries while a member has no leader.
 	electionPause = 100 * time.Millisecond
+	// pingTime is how long a member may be silent before it is pinged, and how long it then has to respond. A member
+	// that loses power does not close its connections. etcd limits the rate of pings; this is the rate of API servers.
+	pingTime = 30 * time.Second
 )
 
 // withConnection calls do with a new connection to the member at a URL, and then closes it. Like API servers, it uses
@@ -34,7 +38,7 @@ func withConnection(config *tls.Config, member string, do func(c *grpc.ClientCon
 		return err
 	}
 	c, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(credentials.NewTLS(config)),
-		grpc.WithNoProxy())
+		grpc.WithNoProxy(), grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingTime, Timeout: pingTime}))
 	if err != nil {
 		return err
 	}

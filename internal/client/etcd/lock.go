@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// lockTime is how long a lock outlives its holder, and thus how long etcd may be unavailable without the lock being
-// lost.
+// lockTime is how long a lock outlives its holder. A holder whose member falls silent must stop within that time. It
+// has renewed the lock at most lockTime/3 earlier, and notices the silence within 2*pingTime.
 const lockTime = 2 * time.Minute
 
 // Locked waits for the lock at key, and calls do while holding it. It stores holder as the key's value, for users to
