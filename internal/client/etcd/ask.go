@@ -25,8 +25,8 @@ const (
 	electionTime = 5 * time.Second
 	// electionPause is the time between retries while a member has no leader.
 	electionPause = 100 * time.Millisecond
-	// pingTime is how long a member may be silent before it is pinged, and how long it then has to respond. A member
-	// that loses power does not close its connections. etcd limits the rate of pings; this is the rate of API servers.
+	// pingTime sets the gRPC keepalive interval and timeout. Keepalives detect a member that has lost power, which does
+	// not close its connections. etcd rejects frequent pings, so the interval matches that of kube-apiserver.
 	pingTime = 30 * time.Second
 )
 

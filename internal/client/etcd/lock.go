@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// lockTime is how long a lock outlives its holder. A holder whose member falls silent must stop within that time. It
-// has renewed the lock at most lockTime/3 earlier, and notices the silence within 2*pingTime.
+// lockTime sets the TTL of a lock's lease. It must exceed the renewal interval (lockTime/3) plus the time to detect an
+// unresponsive member (2*pingTime), so that the holder stops before the lease expires.
 const lockTime = 2 * time.Minute
 
 // Locked waits for the lock at key, and calls do while holding it. It stores holder as the key's value, for users to
