@@ -60,6 +60,9 @@ func TestEtcdLock(t *testing.T) {
 		select {
 		case err := <-ended:
 			t.Logf("the %s gave up: %v", name, err)
+			if name == "holder" {
+				mentions(t, fmt.Sprint(err), e.urls[follower], "the lock in etcd was lost")
+			}
 		default:
 			t.Errorf("another client got the lock, but the %s has not given up", name)
 		}

@@ -34,7 +34,9 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		kept := make(chan struct{})
 		go func() {
 			defer close(kept)
-			stop(keepAlive(ctx, leases, lease.ID))
+			if err := keepAlive(ctx, leases, lease.ID); err != nil {
+				stop(fmt.Errorf("etcd member %s: %w", member, err))
+			}
 		}()
 		defer func() {
 			stop(nil)
