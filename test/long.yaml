@@ -315,7 +315,8 @@ tests:
       test/e2e/nodeschanged_test.go, test/e2e/renamed_test.go]
   - name: TestControlLoops
     needs: [bundles]
-    covers: [internal/inspect/status, internal/resource/kubehealth, internal/client/kube, test/e2e/controlloops_test.go]
+    covers: [internal/inspect/status, internal/resource/kubehealth, internal/resource/workload, internal/client/kube,
+      test/e2e/controlloops_test.go]
   - name: TestRepairs
     needs: [bundles]
     covers: [engine, etcd, endpoint, internal/component/kubelet, internal/resource/systemd, internal/resource/container,

@@ -32,7 +32,7 @@ func TestControlLoops(t *testing.T) {
 		part{"quota", o.quotaIsNoOutage}, part{"webhook on Pods", o.webhookRejectsPods},
 		part{"missing ServiceAccount", o.deleteSystemAccount}, part{"cordons", o.cordonOnlyWorker},
 		part{"dead APIService", o.deadAPIHoldsNamespace}, part{"webhook on Leases", o.webhookRejectsLeases},
-		part{"no scheduler", o.removeScheduler})
+		part{"no scheduler", o.removeScheduler}, part{"no controller manager", o.losePodWithoutController})
 }
 
 // statusNow runs status, and returns its result and a summary for failure messages.
@@ -191,4 +191,15 @@ func (o operator) removeScheduler(t *testing.T) {
 	f := o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease, "kube-scheduler has no leader")
 	mentions(t, f.Remedy, "Fix the problems reported for kube-scheduler")
 	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "", "kube-scheduler: its manifest is missing"))
+}
+
+// losePodWithoutController checks that status does not trust a Deployment's counts, which no controller updates.
+func (o operator) losePodWithoutController(t *testing.T) {
+	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-controller-manager.yaml")
+	o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease, "kube-controller-manager has no leader")
+	o.kube(t, "-n kube-system delete pod --selector=k8s-app=metrics-server --timeout=60s")
+	mentions(t, o.kube(t, "-n kube-system get deployment metrics-server"), " 1/1 ")
+	o.awaitStatusFinding(t, plan.SeverityError, "", "metrics-server: 0 of 1 Pods are available")
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "",
+		"kube-controller-manager: its manifest is missing"))
 }

@@ -102,6 +102,11 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return "", err
 	}
+	if read == kube.Current {
+		if err := correctReadyCounts(ctx, c, u); err != nil {
+			return "", err
+		}
+	}
 	why := rolloutProgress(u, 0)
 	if why == "" {
 		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why != "" || err != nil {
@@ -205,12 +210,9 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
 		want = n
 	}
-	updated, available := number("status", "updatedReplicas"), number("status", "availableReplicas")
+	updated, available := number("status", "updatedReplicas"), availablePods(u)
 	if u.GetKind() == "DaemonSet" {
 		want, updated = number("status", "desiredNumberScheduled"), number("status", "updatedNumberScheduled")
-		// A Pod is available only after minReadySeconds, which paces the rollout. A joining node need not wait for
-		// that.
-		available = max(number("status", "numberAvailable"), number("status", "numberReady"))
 	}
 	held := heldBack(u, want)
 	switch {

@@ -2,6 +2,7 @@ package workload_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,8 @@ func TestCrashedPod(t *testing.T) {
 	const all = "observedGeneration: 1, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberReady: 3"
 	crashed := func(ago time.Duration, reason string) string {
 		return fmt.Sprintf(
-			`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p1, labels: {app: b}}, spec: {nodeName: m1}, status: {containerStatuses: [{
+			`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p1, labels: {app: b}}, spec: {nodeName: m1}, status: {
+			conditions: [{type: Ready, status: "True"}], containerStatuses: [{
 			name: x, state: {running: {startedAt: %q}}, lastState: {terminated: {exitCode: 1, reason: %s}}}]}}`,
 			time.Now().Add(-ago).UTC().Format(time.RFC3339), reason)
 	}
@@ -32,6 +34,8 @@ func TestCrashedPod(t *testing.T) {
 			"{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b, generation: 1}, spec: " +
 				"{selector: {matchLabels: {app: b}}}, status: {" + c.status + "}}")
 		a.Put(c.pod)
+		a.Put(readyPod("p2"))
+		a.Put(readyPod("p3"))
 		a.SetLog("a", "p1", "Global flags:\n\n  -h, --help   help\n\nError: unknown flag: --no-such-flag\n")
 		why, err := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "a", Name: "b"}.Check(t.Context(), env)
 		if err != nil || why != c.why {
@@ -75,7 +79,8 @@ func TestRollout(t *testing.T) {
 			[]string{deployment + "{observedGeneration: 1, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}"},
 			"Deployment a/b: its controller has not observed the latest change yet"},
 		{"done", "Deployment", []string{deployment +
-			"{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}"}, ""},
+			"{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}",
+			readyPod("p1"), readyPod("p2")}, ""},
 		{"not updated", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 1, availableReplicas: 2, replicas: 3}}",
 				other}, "Deployment a/b: 1 of 2 Pods are up to date"},
@@ -110,8 +115,8 @@ func TestRollout(t *testing.T) {
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: ContainersNotReady: x is not"},
 		{"everywhere", "DaemonSet",
 			[]string{daemonSet +
-				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 3}}"},
-			""},
+				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 3}}",
+				readyPod("p1"), readyPod("p2"), readyPod("p3")}, ""},
 		{"a Pod is missing", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 2}}"},
@@ -119,14 +124,14 @@ func TestRollout(t *testing.T) {
 		{"missing on an unready node", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 2}}",
-				unreachable}, ""},
+				unreachable, readyPod("p1"), readyPod("p2")}, ""},
 		{"also missing on a ready node", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 1}}",
 				unreachable}, "DaemonSet a/b: 1 of 3 Pods are available"},
 		{"missing on an unreachable node", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
-				lost, there, gone}, ""},
+				lost, readyPod("p1"), gone}, ""},
 		{"no Pod is available", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}", lost, there, gone},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: its kubelet has not reported a status yet"},
@@ -155,13 +160,19 @@ func TestRollout(t *testing.T) {
 	}
 	a, env, api := kubeapitest.Start(t)
 	a.Put(deployment + "{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}")
+	a.Put(readyPod("p1"))
+	a.Put(readyPod("p2"))
 	if _, err := (workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b"}).Check(t.Context(),
 		env); err != nil {
 		t.Error(err)
 	}
 	// The API server's cache may predate the last apply.
-	if last := a.Requests(); len(last) == 0 || strings.Contains(last[len(last)-1], "resourceVersion=") {
-		t.Errorf("the probe succeeded on a cached read alone: %q", last)
+	requests := a.Requests()
+	for _, path := range []string{"/deployments/b", "/pods"} {
+		uncached := func(r string) bool { return strings.Contains(r, path) && !strings.Contains(r, "resourceVersion=") }
+		if !slices.ContainsFunc(requests, uncached) {
+			t.Errorf("the probe succeeded without an uncached read of %s: %q", path, requests)
+		}
 	}
 	if why, err := (workload.Rollout{API: api, Kind: "Job", Namespace: "a", Name: "b"}).Check(t.Context(),
 		env); err == nil {
