@@ -29,6 +29,9 @@ func TestOwnPlugin(t *testing.T) {
 		t.Log(said[max(0, len(said)-1000):])
 		mentions(t, said, end, noPlugin, noCloud, `Install it now, then run "kubewright status"`,
 			"Pod CIDR 10.244.0.0/16", "node MTU 1", "port 6443")
+		if strings.Contains(said, " is failing; ") {
+			t.Errorf("apply warns about a failing service in a new cluster:\n%s", said)
+		}
 	}
 	mentions(t, s.must(t, "apply", "--yes", "--output", "json"), noPlugin, noCloud)
 	s.problemsAre(t, noPlugin, noCloud)

@@ -20,6 +20,8 @@ type Escalation struct {
 	Advice string `json:"advice,omitempty"`
 	// Fix identifies the resource that performs the action.
 	Fix resource.ID `json:"-"`
+	// service identifies the unit or manifest whose process the action restarts.
+	service resource.ID
 }
 
 func (e Escalation) String() string {
@@ -47,6 +49,7 @@ func (s *StepChange) escalations() []Escalation {
 			continue
 		case x.Routine && (why != "" || len(s.Changes) > 0), why != "" && !s.starts(x.Restarts):
 			e.Action, e.AfterSeconds, e.Disturbs, e.Fix = x.Action, int(x.After.Seconds()), !x.Routine, x.Fix.ID()
+			e.service = x.Restarts
 		default:
 			continue
 		}
@@ -57,6 +60,22 @@ func (s *StepChange) escalations() []Escalation {
 		}
 	}
 	return list
+}
+
+// dropRestartsOfNewServices removes from the steps of a host the escalations that restart a service which the plan
+// creates. Its probes failed only because it is not installed yet.
+func dropRestartsOfNewServices(steps []StepChange) {
+	restartsNewService := func(e Escalation) bool {
+		return e.Disturbs && slices.ContainsFunc(steps, func(s StepChange) bool { return s.creates(e.service) })
+	}
+	for i := range steps {
+		steps[i].Escalations = slices.DeleteFunc(steps[i].Escalations, restartsNewService)
+	}
+}
+
+// creates reports whether the step creates a resource.
+func (s *StepChange) creates(id resource.ID) bool {
+	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Resource == id && r.Action == Create })
 }
 
 // failure returns the reason why a probe failed during planning, or "" if it passed.

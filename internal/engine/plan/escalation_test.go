@@ -52,6 +52,37 @@ func TestPlanShowsEscalations(t *testing.T) {
 	}
 }
 
+// TestEscalationForAnotherStepsService covers a step that probes a service which an earlier step manages.
+func TestEscalationForAnotherStepsService(t *testing.T) {
+	unit := systemd.Unit{Name: "kubelet.service", Active: true, Enabled: true}
+	probe := systemd.HTTPAnswers{Name: "kubelet", Recovery: systemd.Recovery{Restart: systemd.Restart(unit.Name)}}
+	steps := []plan.Step{
+		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{unit}},
+		{StepID: id("m1", "connection"), Ensures: []resource.Probe{probe}},
+	}
+	for name, c := range map[string]struct {
+		unit     resource.Observed
+		restarts bool
+	}{
+		"not installed yet":     {resource.Observed{State: resource.Absent}, false},
+		"running":               {runs(), true},
+		"running, but disabled": {present("active", "active", "enabled", "disabled"), true},
+	} {
+		o := plan.Observation{Resources: map[string]resource.Observed{unit.ID().String(): c.unit},
+			Unhealthy: map[string]string{probe.ID().String(): "connection refused"}}
+		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
+			Found: compared(steps, map[string]plan.Observation{"m1": o})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := text(t, p, plan.TextOptions{})
+		if strings.Contains(got, "restart kubelet.service") != c.restarts ||
+			!strings.Contains(got, "connection refused") {
+			t.Errorf("%s: want a wait for the probe, and a restart: %t; got:\n%s", name, c.restarts, got)
+		}
+	}
+}
+
 func TestRestartsMustBeAnnounced(t *testing.T) {
 	hung := func() *plan.Plan { return planWithProbe(t, runs(), resource.SuspendedReason) }
 	healthy := planWithProbe(t, runs(), "")

@@ -144,6 +144,7 @@ func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 		compared[i] = compare(s, o)
 	}
 	predictRestarts(compared, o)
+	dropRestartsOfNewServices(compared)
 	for _, c := range compared {
 		all.share(c.Changes)
 		if c.Work() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
