@@ -182,6 +182,7 @@ func (o operator) zeroHeader(t *testing.T, machine, database string) {
 func (o operator) corruptWorkerStore(t *testing.T) {
 	const database, aside = "/io.containerd.metadata.v1.bolt/meta.db", containerdRoot + "/kubewright-corrupt-1"
 	orphans := strings.Fields(o.on(t, "m2", "pgrep -x testserver"))
+	sandbox := o.on(t, "m2", "crictl pods -q --no-trunc --state ready --name older")
 	o.zeroHeader(t, "m2", containerdRoot+database)
 	o.awaitHealth(t, false, "the store of containerd is corrupt", "invalid database", "kubewright apply --force")
 	o.doctorNames(t, "the store of the container runtime is corrupt", "invalid database")
@@ -190,7 +191,7 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 	}
 	o.on(t, "m2", "! test -e "+aside+" && kill -0 "+strings.Join(orphans, " "))
 	o.must(t, "apply", "--yes", "--force", "--cluster", "e2e")
-	o.on(t, "m2", "test -s "+aside+database+" && ! pgrep -x testserver")
+	o.on(t, "m2", "test -s "+aside+database+" && ! pgrep -x testserver && ! grep -r "+sandbox+" "+leaseDir)
 	o.testserver(t, "m2")
 	o.awaitStarted(t, "older")
 	o.worksAgain(t, "after-store")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -66,17 +67,27 @@ func (p Pods) stopSlice(ctx context.Context, env *resource.Env) error {
 	return env.Kernel.RemoveCgroup(p.Slice) // fails unless all processes are gone
 }
 
-// disconnect removes the hostPort rules and the network namespaces of stopped Pods. The rules would take precedence
-// over those of new Pods, and the namespaces would keep the Pods' addresses.
+// disconnect removes the hostPort rules, the network namespaces and the address leases of stopped Pods. The rules would
+// take precedence over those of new Pods, and the namespaces and leases would keep the Pods' addresses.
 func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
-	for _, a := range cachedHostPorts(env) {
+	stopped := slices.DeleteFunc(cachedAttachments(env), func(a attachment) bool {
 		// The cache is shared with other container engines, and spells /run as /var/run.
-		if !strings.HasPrefix(path.Base(a.Namespace), path.Base(p.Namespaces)) {
+		return !strings.HasPrefix(path.Base(a.Namespace), path.Base(p.Namespaces))
+	})
+	for _, a := range stopped {
+		if a.portmap() == nil {
 			continue
 		}
 		if err := a.callPortmap(ctx, env, "DEL"); err != nil {
 			env.ReportProgress(fmt.Sprintf("the hostPort rules of sandbox %s remain: %v", a.Sandbox, err))
 		}
 	}
-	return Pods{Namespaces: p.Namespaces}.unmount(env, resource.Observed{})
+	if err := (Pods{Namespaces: p.Namespaces}).unmount(env, resource.Observed{}); err != nil {
+		return err
+	}
+	// A failure must not keep the Pods down. A later apply frees leaked leases.
+	if err := freeLeases(env, stopped); err != nil {
+		env.ReportProgress(fmt.Sprintf("the address leases of stopped Pods remain: %v", err))
+	}
+	return nil
 }

@@ -42,7 +42,7 @@ const (
 // ID is named after the node.
 func (l Leases) ID() resource.ID { return resource.ID{Kind: "address-leases", Name: l.Node} }
 
-func (l Leases) dir() string { return path.Join(localAddresses, l.Network) }
+func (l Leases) dir() string { return container.LeaseDir(l.Network) }
 
 // readLeases returns the leases in a directory, by address.
 func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
@@ -56,7 +56,7 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 		if err != nil || a.String() != name {
 			continue // "lock", or "last_reserved_ip.0", which the plugin ignores if it is damaged
 		}
-		holder, err := leaseHolder(env, path.Join(dir, name))
+		holder, err := container.LeaseHolder(env, path.Join(dir, name))
 		if err != nil {
 			return nil, err
 		}

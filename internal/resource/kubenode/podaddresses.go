@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
@@ -37,10 +37,6 @@ type PodAddresses struct {
 	// Pods that were connected by the other method are also replaced.
 	Policy bool `json:"policy,omitempty"`
 }
-
-// localAddresses is the directory in which the host-local plugin keeps one file per leased address, containing the ID
-// of the Pod's sandbox.
-const localAddresses = "/var/lib/cni/networks"
 
 // ID is named after the node.
 func (p PodAddresses) ID() resource.ID { return resource.ID{Kind: "pod-addresses", Name: p.Node} }
@@ -101,7 +97,7 @@ func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Pre
 	if err != nil || !slices.Contains(links, p.Bridge) {
 		return nil, err
 	}
-	leases, err := readLeases(env, path.Join(localAddresses, p.Network))
+	leases, err := readLeases(env, container.LeaseDir(p.Network))
 	return slices.DeleteFunc(missing, func(gateway netip.Prefix) bool {
 		return !slices.ContainsFunc(slices.Collect(maps.Keys(leases)), gateway.Contains)
 	}), err

@@ -21,7 +21,7 @@ import (
 func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	found []*cri.PodSandbox, leases map[string]string, err error,
 ) {
-	dir := path.Join(localAddresses, p.Network)
+	dir := container.LeaseDir(p.Network)
 	names, err := env.Files.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
@@ -44,7 +44,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		if err != nil || within(ranges, a) && !mixed {
 			continue // the directory also has other files, such as "lock"
 		}
-		id, err := leaseHolder(env, path.Join(dir, name))
+		id, err := container.LeaseHolder(env, path.Join(dir, name))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -78,13 +78,6 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	return found, leases, nil
 }
 
-// leaseHolder returns the ID of the sandbox that holds an address lease.
-func leaseHolder(env *resource.Env, lease string) (string, error) {
-	text, err := resource.ReadIfExists(env, lease)
-	id, _, _ := strings.Cut(string(text), "\n") // the second line is the Pod's interface name
-	return strings.TrimSpace(id), err
-}
-
 // release frees the leases of terminated Pods. The flannel plugin does not free them for Pods that it did not connect.
 func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map[string]string) error {
 	all, err := env.CRI.Pods(ctx, nil)
@@ -95,7 +88,7 @@ func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map
 		runs := slices.ContainsFunc(all, func(s *cri.PodSandbox) bool {
 			return s.GetId() == id && s.GetState() == cri.PodSandboxState_SANDBOX_READY
 		})
-		holder, err := leaseHolder(env, lease)
+		holder, err := container.LeaseHolder(env, lease)
 		if err == nil && holder == id && !runs {
 			err = env.Files.RemoveAll(lease)
 		}

@@ -168,6 +168,32 @@ func TestRebuildResumes(t *testing.T) {
 	}
 }
 
+func TestRebuildFreesOnlyTheLeasesOfStoppedPods(t *testing.T) {
+	f := newStoreFixture(t)
+	f.failPlugin("invalid database")
+	for sandbox, namespace := range map[string]string{"pod": "/var/run/netns/cni-1", "nerdctl": "/proc/9/ns/net"} {
+		f.Write(t, "/var/lib/cni/results/cbr0-"+sandbox+"-eth0",
+			fmt.Sprintf(`{"containerId":%q,"networkName":"cbr0","netns":%q}`, sandbox, namespace), 0o600)
+	}
+	dir := container.LeaseDir("cbr0")
+	for name, text := range map[string]string{"10.244.1.2": "pod\r\neth0", "fd00::2": "pod\r\neth0",
+		"10.244.1.3": "nerdctl\r\neth0", "10.244.1.4": "unknown\r\neth0", "lock": ""} {
+		f.Write(t, dir+"/"+name, text, 0o600)
+	}
+	f.host.Before = func(op string) error {
+		if op == "start containerd.service" {
+			newContainerd(t, f.RootMachine)
+		}
+		return nil
+	}
+	f.Apply(t, f.rebuilt)
+	left, err := f.Files.List(dir)
+	slices.Sort(left)
+	if want := []string{"10.244.1.3", "10.244.1.4", "lock"}; err != nil || !slices.Equal(left, want) {
+		t.Errorf("the remaining files are %q, %v; want %q", left, err, want)
+	}
+}
+
 func TestCorruptImagesAreNamed(t *testing.T) {
 	f := newStoreFixture(t)
 	clear(f.containerd.content)
