@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -89,6 +90,9 @@ const (
 	// settleTime is how long Pods may take to reach each other after all changes are applied. kube-proxy and network
 	// plugins learn of new nodes within seconds.
 	settleTime = time.Minute
+	// resyncTime replaces settleTime if kube-proxy may still be recovering from an outage of the API. client-go backs off
+	// for up to a minute before it watches again, and for up to another minute if that watch has expired.
+	resyncTime = 2*time.Minute + 15*time.Second
 	// settleRetry is the delay after a failed probe. The probe itself takes seconds.
 	settleRetry = 300 * time.Millisecond
 )
@@ -98,6 +102,8 @@ type PodNetworkError struct {
 	Findings []plan.Finding
 	// Why is the reason why the network could not be tested. It is empty if there are findings.
 	Why string
+	// Waited is how long the network had to start working.
+	Waited time.Duration
 	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
 	WayBack bool
 }
@@ -106,9 +112,9 @@ func (e *PodNetworkError) Error() string {
 	if len(e.Findings) == 0 {
 		return fmt.Sprintf(
 			"all changes were applied, but the Pod network could not be tested within %s: %s\n  Check the API "+
-				"servers with \"kubewright status\", and run the command again when they respond", settleTime, e.Why)
+				"servers with \"kubewright status\", and run the command again when they respond", e.Waited, e.Why)
 	}
-	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", settleTime)
+	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", e.Waited)
 	lines := []string{head}
 	const most = 10
 	for i, f := range e.Findings {
@@ -146,19 +152,25 @@ func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 	})
 }
 
-// awaitPods probes the Pod network until every node that ever failed passes, or until settleTime has elapsed. It tells
-// the user once what it is waiting for.
+// awaitPods probes the Pod network until every node that ever failed passes, or until the time limit. It tells the user
+// once what it is waiting for.
 func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
 	tell func(host, message string),
 ) error {
 	missed := map[string][]plan.Finding{}
-	told := false
+	told, limit := false, settleTime
 	for start := time.Now(); ; {
 		v.now = time.Now()
 		if err := try(first); err != nil {
 			return err
 		}
-		v.updateFailures(missed)
+		probed := v.podNetwork()
+		v.updateFailures(missed, probed)
+		if slices.ContainsFunc(probed.From, func(n NodeReachStatus) bool {
+			return slices.ContainsFunc(n.Missed, MissedTarget.mayLackEndpoints)
+		}) {
+			limit = resyncTime
+		}
 		var wrong []plan.Finding
 		for _, h := range v.cluster.Nodes() {
 			wrong = append(wrong, missed[h.Name]...)
@@ -172,8 +184,8 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 		switch {
 		case len(wrong) == 0 && v.probes.why == "":
 			return nil
-		case v.now.Sub(start) > settleTime:
-			return &PodNetworkError{Findings: wrong, Why: v.probes.why}
+		case v.now.Sub(start) > limit:
+			return &PodNetworkError{Findings: wrong, Why: v.probes.why, Waited: limit}
 		case !told && len(wrong) > 0:
 			told = true
 			tell(wrong[0].Host, wrong[0].Message)
@@ -193,8 +205,7 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 
 // updateFailures updates the probe failures, by node. A node that could not be probed this time keeps its earlier
 // failures.
-func (v *statusData) updateFailures(missed map[string][]plan.Finding) {
-	s := v.podNetwork()
+func (v *statusData) updateFailures(missed map[string][]plan.Finding, s PodNetworkStatus) {
 	for _, n := range s.From {
 		if n.State != Unknown || n.empty {
 			delete(missed, n.Node)

@@ -179,6 +179,17 @@ func TestAwaitPods(t *testing.T) {
 		f.Add(id, container.PodReachFound{}, nil)
 		w.probes.found[broken] = f
 	}
+	rejected := func(w *world) {
+		var found container.PodReachFound
+		f := w.probes.found[broken]
+		f.Get(id, &found)
+		for i, r := range found.Reached {
+			if r.Obstacle != "" {
+				found.Reached[i].Obstacle = measure.Rejected
+			}
+		}
+		f.Add(id, found, nil)
+	}
 	for _, c := range []struct {
 		name string
 		// The until field is how long the node's Pod network stays broken.
@@ -195,6 +206,8 @@ func TestAwaitPods(t *testing.T) {
 		{"recovers after a while", 20 * time.Second, nil, nil, 20 * time.Second, 21 * time.Second, ""},
 		{"never recovers", time.Hour, nil, nil, settleTime, settleTime + time.Second,
 			broken + ": Pods on this node cannot reach the API"},
+		{"kube-proxy backs off twice", 2 * time.Minute, nil, rejected, 2 * time.Minute, 121 * time.Second, ""},
+		{"always rejected", time.Hour, nil, rejected, resyncTime, resyncTime + time.Second, "after 2m15s"},
 		{"the node can no longer be probed", time.Hour, lost, nil, settleTime, settleTime + time.Second,
 			broken + ": Pods on"},
 		{"the node no longer has Pods", time.Hour, empty, nil, settleRetry, settleRetry, ""},

@@ -306,6 +306,12 @@ func (v *statusData) hint(node string, m MissedTarget) string {
 	return network.Hint(v.cluster) + ". " + offload
 }
 
+// mayLackEndpoints reports whether kube-proxy may know no endpoint of the API's Service. The last API server removes
+// its endpoint when it stops, and kube-proxy rejects connections until it has seen a new one.
+func (m MissedTarget) mayLackEndpoints() bool {
+	return m.Kind == APITarget && m.Obstacle == measure.Rejected
+}
+
 func (m MissedTarget) text() string {
 	switch m.Kind {
 	case PodTarget:
@@ -351,6 +357,10 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 		return plan.KindServices, fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
 			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
 			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
+	case m.mayLackEndpoints():
+		return plan.KindPodFirewall, fmt.Sprintf("After an outage of the API, nodes need up to two minutes to learn "+
+			"of its return. If this lasts longer, check that \"kubectl -n default get endpointslice kubernetes\" "+
+			"lists the API servers, and that Pods may connect to their port %d", v.cluster.Cluster.APIServer.Port)
 	case m.Kind == APITarget:
 		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so check that the API servers are ready "+
 			"and that Pods may connect to port %d of the control planes", v.cluster.Cluster.APIServer.Port)
