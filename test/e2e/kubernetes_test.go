@@ -245,6 +245,11 @@ func (o operator) connected(t *testing.T, workers ...string) (pods []string) {
 		"apply -f /root/workload.yaml")
 	o.kube(t, "rollout status deployment/web --timeout=10m")
 	o.kube(t, "rollout status statefulset/numbered --timeout=10m")
+	// The EndpointSlice controller can publish a ready Pod a second after the rollout has ended.
+	for _, service := range []string{"web", "numbered"} {
+		o.eventually(t, "the endpoints of "+service, kubectl+"get endpointslices -l kubernetes.io/service-name="+
+			service+" -o jsonpath='{.items[*].endpoints[*].conditions.ready}'", "true true")
+	}
 	pods = strings.Fields(o.kube(t,
 		`get pods -l app=web -o jsonpath='{range .items[*]}{.metadata.name}{" "}{.status.podIP}{" "}{.spec.nodeName}{"\n"}{end}'`))
 	if len(pods) != 6 || pods[2] == pods[5] {
