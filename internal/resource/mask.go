@@ -169,7 +169,11 @@ func secretIn(line string) (at int, follows, found bool) {
 
 // NamesSecret reports whether a name suggests a secret. Case and word separators are ignored.
 func NamesSecret(name string) bool {
-	name = strings.NewReplacer("_", "", "-", "", ".", "").Replace(strings.ToLower(name))
+	// This runs for every word of every diff, and a strings.Replacer would allocate 6 KiB each time.
+	name = strings.ToLower(name)
+	for _, separator := range []string{"_", "-", "."} {
+		name = strings.ReplaceAll(name, separator, "")
+	}
 	within := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
 		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}
 	if slices.ContainsFunc(within, func(like string) bool { return strings.Contains(name, like) }) {
