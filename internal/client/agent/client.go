@@ -75,10 +75,11 @@ const writeBuffer = 64 << 10
 // Connect starts a session with the agent at the other end of stream, and takes ownership of the stream. Close ends
 // both. The argument keys may be nil if no resource needs certificates or secrets.
 func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs Blobs, keys Keys) (*Client, error) {
-	c := &Client{host: host, conn: protocol.NewConn(stream), blobs: blobs, keys: keys,
+	c := &Client{host: host, blobs: blobs, keys: keys,
 		up: make(chan protocol.SessionUp), answers: make(chan protocol.SessionDown, 1), asking: make(chan struct{}, 1)}
 	// The session outlives the caller's context; Close ends it.
 	c.ctx, c.stop = context.WithCancelCause(context.WithoutCancel(ctx))
+	c.conn = protocol.NewConn(stream, func() { c.stop(errConnClosed) })
 	var used atomic.Bool
 	var err error
 	c.grpc, err = grpc.NewClient("passthrough:///"+host,
@@ -107,13 +108,6 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	}
 	c.goroutines.Go(func() { c.sendLoop(session) })
 	c.goroutines.Go(func() { c.receiveLoop(session) })
-	c.goroutines.Go(func() {
-		select {
-		case <-c.conn.Closed:
-			c.stop(errConnClosed)
-		case <-c.ctx.Done():
-		}
-	})
 	return c, nil
 }
 

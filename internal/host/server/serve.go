@@ -75,7 +75,7 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		}
 		return &env
 	}
-	c := protocol.NewConn(stream)
+	c := protocol.NewConn(stream, func() { a.quitting(errors.New("the connection was closed")) })
 	l := listen(c)
 	s := grpc.NewServer(grpc.ForceServerCodecV2(protocol.Codec{}), grpc.MaxRecvMsgSize(protocol.MaxMessage),
 		grpc.MaxSendMsgSize(protocol.MaxMessage),
@@ -83,13 +83,6 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	s.RegisterService(protocol.Description(), protocol.Service(a))
 	var all sync.WaitGroup
 	all.Go(func() { _ = s.Serve(l) })
-	all.Go(func() {
-		select {
-		case <-c.Closed:
-			a.quitting(errors.New("the connection was closed"))
-		case <-a.quit.Done():
-		}
-	})
 	all.Go(a.listenForBeats)
 	<-a.quit.Done()
 	a.refuse()

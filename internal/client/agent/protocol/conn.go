@@ -10,13 +10,12 @@ import (
 // Conn adapts a stream to the net.Conn that gRPC needs.
 type Conn struct {
 	io.ReadWriteCloser
-	once   sync.Once
-	Closed chan struct{} // closed when a read fails or Close is called
+	end func()
 }
 
-// NewConn returns a connection that takes ownership of s.
-func NewConn(s io.ReadWriteCloser) *Conn {
-	return &Conn{ReadWriteCloser: s, Closed: make(chan struct{})}
+// NewConn returns a connection that takes ownership of s. It calls closed once, when a read fails or Close is called.
+func NewConn(s io.ReadWriteCloser, closed func()) *Conn {
+	return &Conn{ReadWriteCloser: s, end: sync.OnceFunc(closed)}
 }
 
 func (c *Conn) Read(p []byte) (int, error) {
@@ -26,8 +25,6 @@ func (c *Conn) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-func (c *Conn) end() { c.once.Do(func() { close(c.Closed) }) }
 
 func (c *Conn) Close() error {
 	c.end()
