@@ -98,8 +98,12 @@ func (c Context) Reachable(hosts []v1alpha1.Host) []v1alpha1.Host {
 	})
 }
 
-// AllFacts returns the facts of all reachable hosts, including those removed from the cluster file.
+// AllFacts returns the facts of all reachable hosts, including those removed from the cluster file. Callers must not
+// change the result.
 func (c Context) AllFacts() map[string]facts.Host {
+	if len(c.Leaving) == 0 {
+		return c.Hosts
+	}
 	every := map[string]facts.Host{}
 	for name, f := range c.Hosts {
 		every[name] = f

@@ -157,11 +157,11 @@ func (l Loop) observeApplication(ctx context.Context, all heldBack, steps []plan
 		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
 			applicationObserveTime))
 	defer cancel()
-	byHost := stepsByHost(steps)
-	hosts := slices.Sorted(maps.Keys(byHost))
+	byHost := plan.IndexByHost(steps)
+	hosts := byHost.Hosts()
 	found, failed, err := l.compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
 		return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
-			return !slices.Contains(byHost[host][0].Replaces, id) || all.wants(host, id)
+			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || all.wants(host, id)
 		})
 	})
 	for _, host := range hosts {

@@ -154,7 +154,7 @@ func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string,
 	orphans func(host string, unmentioned []resource.ID) []resource.ID,
 ) (found map[string]plan.Difference, failed map[string]error, err error) {
 	found, failed = map[string]plan.Difference{}, map[string]error{}
-	byHost := stepsByHost(steps)
+	byHost := plan.IndexByHost(steps)
 	var comparison plan.Comparison
 	var mu sync.Mutex
 	err = l.Target.Observe(ctx, steps, hosts, func(host string, o plan.Observation, err error) {
@@ -163,7 +163,7 @@ func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string,
 		} else {
 			o.Removals = orphans(host, o.Removals)
 		}
-		d := comparison.Compare(byHost[host], o)
+		d := comparison.Compare(byHost.Of(host), o)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -173,14 +173,6 @@ func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string,
 		}
 	})
 	return found, failed, err
-}
-
-func stepsByHost(steps []plan.Step) map[string][]plan.Step {
-	byHost := map[string][]plan.Step{}
-	for _, s := range steps {
-		byHost[s.Host] = append(byHost[s.Host], s)
-	}
-	return byHost
 }
 
 // deferLast removes the steps with the given name from a plan while the plan has any other work, so that they run

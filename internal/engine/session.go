@@ -127,7 +127,7 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 	report func(host string, o plan.Observation, err error)) error {
 	s.blobs.AddSteps(steps)
 	s.keys.Authorize(steps)
-	byHost, wanted := stepsByHost(steps), map[string]bool{}
+	byHost, wanted := plan.IndexByHost(steps), map[string]bool{}
 	for _, name := range hosts {
 		wanted[name] = true
 	}
@@ -138,7 +138,7 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 		var o plan.Observation
 		client, err := s.fleet.Connected(ctx, name)
 		if err == nil {
-			o, err = client.Observe(ctx, byHost[name])
+			o, err = client.Observe(ctx, byHost.Of(name))
 		}
 		report(name, o, err)
 	})

@@ -117,6 +117,10 @@ func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 
 // Bootstrapped reports whether any host records that the cluster was bootstrapped.
 func Bootstrapped(hosts map[string]facts.Host) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(hosts)),
-		func(f facts.Host) bool { return f.Kubernetes.Formed })
+	for _, f := range hosts {
+		if f.Kubernetes.Formed {
+			return true
+		}
+	}
+	return false
 }

@@ -176,8 +176,10 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 // set exactly.
 func sysctls(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	boot := kernel.SysctlFile{Path: facts.SysctlFilePath, Header: header("hostPreparation.sysctls")}
-	var now []resource.Resource
-	for _, q := range wanted(c, h, f) {
+	parameters := wanted(c, h, f)
+	now := make([]resource.Resource, 0, len(parameters)+1)
+	boot.Parameters = slices.Grow(boot.Parameters, len(parameters))
+	for _, q := range parameters {
 		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmlessOn(c, h),
 			Module: q.module})
 		boot.Parameters = append(boot.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value, AtLeast: q.limit,

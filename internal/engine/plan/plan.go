@@ -6,10 +6,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -131,10 +129,7 @@ type Difference struct {
 
 // Comparison reduces observations to differences, so that the observations, which are large for thousands of hosts, can
 // be discarded. The zero value is ready to use. It is safe for concurrent use.
-type Comparison struct {
-	mu    sync.Mutex
-	lines map[[sha256.Size]byte][]string // diff lines by hash, shared because most hosts have identical diffs
-}
+type Comparison struct{ pool changePool }
 
 // Compare compares the steps of a host with the state observed on that host.
 func (all *Comparison) Compare(steps []Step, o Observation) Difference {
@@ -146,7 +141,7 @@ func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 	predictRestarts(compared, o)
 	dropRestartsOfNewServices(compared)
 	for _, c := range compared {
-		all.share(c.Changes)
+		c.Changes = all.pool.share(c.Name, c.Changes)
 		if c.Work() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
 			d.steps = append(d.steps, c)
 		}
@@ -160,37 +155,6 @@ func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 	return d
 }
 
-func (all *Comparison) share(changes []ResourceChange) {
-	hash := sha256.New()
-	for _, r := range changes {
-		for i := range r.Changes {
-			c := &r.Changes[i]
-			if len(c.Lines) == 0 {
-				continue
-			}
-			hash.Reset()
-			for _, l := range c.Lines {
-				_, _ = io.WriteString(hash, l+"\n") // writing to a hash never fails
-			}
-			c.Lines = all.shared([sha256.Size]byte(hash.Sum(nil)), c.Lines)
-		}
-	}
-}
-
-// shared returns the first slice of lines that was stored under hash, and stores lines if there is none.
-func (all *Comparison) shared(hash [sha256.Size]byte, lines []string) []string {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if first, known := all.lines[hash]; known {
-		return first
-	}
-	if all.lines == nil {
-		all.lines = map[[sha256.Size]byte][]string{}
-	}
-	all.lines[hash] = lines
-	return lines
-}
-
 // Make builds a plan from the desired steps and the observed differences. An error indicates a bug in Kubewright.
 func Make(in Input) (*Plan, error) {
 	if err := Check(in.Steps, in.Groups); err != nil {
@@ -198,10 +162,9 @@ func Make(in Input) (*Plan, error) {
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
 		Groups: in.Groups, Graph: slices.Clone(in.Steps)}
-	byHost := map[string][]Step{}
+	byHost := IndexByHost(in.Steps)
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
-		byHost[s.Host] = append(byHost[s.Host], s)
 		for _, id := range s.Replaces {
 			replaced[id] = append(replaced[id], s.StepID)
 		}
@@ -216,15 +179,16 @@ func Make(in Input) (*Plan, error) {
 			w.Host = h
 			p.Problems = append(p.Problems, w)
 		}
-		if i := slices.IndexFunc(byHost[h], func(s Step) bool { return s.Reset }); i >= 0 {
-			if len(d.removals) > 0 || byHost[h][i].WithData {
-				p.Steps = append(p.Steps, reset(byHost[h][i]))
+		steps := byHost.Of(h)
+		if i := slices.IndexFunc(steps, func(s Step) bool { return s.Reset }); i >= 0 {
+			if len(d.removals) > 0 || steps[i].WithData {
+				p.Steps = append(p.Steps, reset(steps[i]))
 			}
 			continue
 		}
 		later := p.removeDropIns(h, d)
-		if !slices.ContainsFunc(byHost[h], func(s Step) bool { return s.Incomplete }) {
-			p.cleanUp(h, byHost[h], later, d.running, replaced)
+		if !slices.ContainsFunc(steps, func(s Step) bool { return s.Incomplete }) {
+			p.cleanUp(h, steps, later, d.running, replaced)
 		}
 	}
 	return p, nil

@@ -19,7 +19,7 @@ const bootPause = time.Second
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
 func (e *execution) reboot(ctx context.Context, h Host, n *node) (Host, error) {
-	err := h.Apply(ctx, n.Step, e.progress(n))
+	err := h.Apply(ctx, *n.Step, e.progress(n))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
 		return nil, err

@@ -102,7 +102,7 @@ const (
 )
 
 type node struct {
-	plan.Step
+	*plan.Step
 	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
 	slots  []*group // groups whose limit of disrupted hosts this step counts against
@@ -227,8 +227,9 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
 	}
 	blocked := p.BlockedHosts()
-	for _, s := range p.Graph {
-		n := &node{Step: s, state: idle, applied: map[resource.ID]bool{}}
+	for i := range p.Graph {
+		s := &p.Graph[i]
+		n := &node{Step: s, state: idle}
 		c := changes[s.StepID]
 		why, missing := p.Missing[s.Host]
 		switch {

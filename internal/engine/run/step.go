@@ -21,6 +21,8 @@ const (
 // step runs a step, and retries it after a lost connection or a transient error.
 func (e *execution) step(ctx context.Context, n *node) error {
 	defer e.gate.leave(n)
+	n.applied = map[resource.ID]bool{}
+	defer func() { n.applied = nil }() // the node outlives the step, and a run can have tens of thousands
 	start := time.Now()
 	pause, lost := shortestRetry, 0
 	var transient time.Time // time of the first of the current series of transient errors
