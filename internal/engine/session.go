@@ -64,6 +64,7 @@ type Session struct {
 
 // Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
 func Open(ctx context.Context, o Options) (*Session, error) {
+	limitGarbage(len(o.Cluster.Hosts))
 	id, err := NewID()
 	if err != nil {
 		return nil, err
