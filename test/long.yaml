@@ -102,6 +102,10 @@ tests:
   - name: failures
     run: go test -count=1 -timeout 60m -run TestFailures ./internal/operation -exhaustive
     covers: [engine, internal/component]
+  # The benchmark fails if 5,000 hosts need too much memory.
+  - name: fleet-memory
+    run: go test -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
+    covers: [engine, internal/component/hostprep, internal/component/runtime]
   - name: fuzz
     run: hack/fuzz.sh 1m
     covers: [all, hack/fuzz.sh, test/long, tools/pictures]
