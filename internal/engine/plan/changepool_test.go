@@ -9,7 +9,7 @@ import (
 
 func TestOnlyEqualChangesAreShared(t *testing.T) {
 	changes := func(disturbs bool) []ResourceChange {
-		return []ResourceChange{{Action: Update, Changes: []resource.Change{{Lines: []string{"+a"}, Disturbs: disturbs}}}}
+		return []ResourceChange{{Changes: []resource.Change{{Lines: []string{"+a"}, Disturbs: disturbs}}}}
 	}
 	var pool changePool
 	first, same := pool.share("a", changes(false)), pool.share("a", changes(false))

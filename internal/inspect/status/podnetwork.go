@@ -90,8 +90,8 @@ const (
 	// settleTime is how long Pods may take to reach each other after all changes are applied. kube-proxy and network
 	// plugins learn of new nodes within seconds.
 	settleTime = time.Minute
-	// resyncTime replaces settleTime if kube-proxy may still be recovering from an outage of the API. client-go backs off
-	// for up to a minute before it watches again, and for up to another minute if that watch has expired.
+	// resyncTime replaces settleTime if kube-proxy may still be recovering from an outage of the API. client-go backs
+	// off for up to a minute before it watches again, and for up to another minute if that watch has expired.
 	resyncTime = 2*time.Minute + 15*time.Second
 	// settleRetry is the delay after a failed probe. The probe itself takes seconds.
 	settleRetry = 300 * time.Millisecond
