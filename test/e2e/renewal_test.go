@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-var untouched = flag.Duration("untouched", 24*time.Minute, "how long TestUntouched leaves its cluster alone")
+var untouched = flag.Duration("untouched", 31*time.Minute, "how long TestUntouched leaves its cluster alone")
 
 const (
 	renewNow     = "systemctl start kubewright-renewal.service"
@@ -68,12 +68,13 @@ func TestRenewal(t *testing.T) {
 }
 
 // TestUntouched checks that a cluster outlives its certificates several times without an apply or a restart. The
-// certificates last 10 minutes, which only the binary built with the tag "quick" accepts.
+// certificates last 13 minutes, which only the binary built with the tag "quick" accepts. They are then renewed with
+// more than 5 minutes left, which is how long the API server can take to reload its client certificates.
 func TestUntouched(t *testing.T) {
 	o := renewalMachines(t, "untouched", 2)
 	o.program = buildQuick(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
-		o.fileWith(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"})+"certificates: {validity: 10m}\n")
+		o.fileWith(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"})+"certificates: {validity: 13m}\n")
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after the first apply")
 	o.eventually(t, "kubectl top", kubectl+"top nodes", "m1")
