@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -95,9 +96,15 @@ func FuzzMask(f *testing.F) {
 	f.Add("/9j4AAQSkZJRgABAQ==")
 	f.Add("a: b, c")
 	f.Add("'x")
+	f.Add("     (")
+	f.Add(" (not shown)")
+	f.Add("     |")
+	f.Add("| tiger")
+	// YAML that only announces a value on the next line stays visible.
+	opening := regexp.MustCompile(`^ *([|>][0-9+-]{0,2})?["'\[{]? *$`)
 	f.Fuzz(func(t *testing.T, secret string) {
 		if len(secret) < 6 || strings.ContainsFunc(secret, func(r rune) bool { return r < ' ' || r > '~' }) ||
-			secretPatterns().harmless.MatchString(strings.Trim(secret, "\"' \t,]}")) {
+			opening.MatchString(secret) || secretPatterns().harmless.MatchString(strings.Trim(secret, "\"' \t,]}")) {
 			return
 		}
 		for _, shape := range []string{
@@ -105,9 +112,12 @@ func FuzzMask(f *testing.F) {
 			"- value: §\n  name: X\n", "password:\n- §\n", "value: |\n  §\n  §\n", "# the token: §\n",
 			"apiServer: {extraArgs: {oidc-client-secret: §}}\n", "-----BEGIN EC PRIVATE KEY-----\n§\n",
 		} {
-			if got := Mask(strings.ReplaceAll(shape, "§", secret)); strings.Contains(got, secret) &&
-				!strings.Contains(strings.ReplaceAll(shape, "§", "")+Hidden, secret) {
-				t.Errorf("Mask(%q) revealed the secret: %q", strings.ReplaceAll(shape, "§", secret), got)
+			text := strings.ReplaceAll(shape, "§", secret)
+			got := Mask(text)
+			// The placeholder's own characters must not complete a match. No secret here contains a line break.
+			shown := strings.ReplaceAll(got, Hidden, "\n")
+			if strings.Contains(shown, secret) && !strings.Contains(strings.ReplaceAll(shape, "§", ""), secret) {
+				t.Errorf("Mask(%q) revealed the secret: %q", text, got)
 			}
 		}
 	})
