@@ -95,7 +95,7 @@ func FuzzMask(f *testing.F) {
 	f.Add("hunter22")
 	f.Add("/9j4AAQSkZJRgABAQ==")
 	f.Add("a: b, c")
-	f.Add("'x")
+	f.Add("'unclosed")
 	f.Add("     (")
 	f.Add(" (not shown)")
 	f.Add("     |")
