@@ -70,36 +70,36 @@ func (o operator) checkSharing(t testing.TB, before traffic, applied output) {
 }
 
 // BenchmarkUplink measures the time and the bytes that the workstation needs to install a control plane node and ten
-// workers through a link of 100 Mbit/s, including the agents.
+// workers through a link of 100 Mbit/s, including the agents. Runs with and without sharing take turns.
 func BenchmarkUplink(b *testing.B) {
 	f := newFixture(b, "uplink")
 	f.machines(b, "up", "--count", "11")
 	must(b, "tc", "qdisc", "add", "dev", f.uplink(b), "root", "tbf", "rate", "100mbit", "burst", "128k", "latency",
 		"50ms")
 	o := newOperator(b, f, "")
-	for _, name := range []string{"shared", "unshared"} {
-		b.Run(name, func(b *testing.B) {
+	times, megabytes := map[string][]time.Duration{}, map[string]float64{}
+	for b.Loop() {
+		for _, name := range []string{"shared", "unshared"} {
 			file := o.file(b, fmt.Sprintf("hostPreparation: {shareBundle: %t}\n", name == "shared"))
 			file = strings.Replace(strings.ReplaceAll(file, "[control-plane]", "[worker]"), "[worker]",
 				"[control-plane]", 1)
 			o.write(b, filepath.Join(o.dir, "cluster.yaml"), file)
-			var sent, share int64
-			var took time.Duration
-			for b.Loop() {
-				f.machines(b, "reset", "--all")
-				before, start := o.traffic(b), time.Now()
-				r := o.run(b, "apply", "--yes")
-				took += time.Since(start)
-				if r.code != 0 {
-					b.Fatalf("apply exits with %d:\n%s", r.code, r.stderr)
-				}
-				all, one := o.trafficSince(b, before)
-				sent, share = sent+all, share+one
+			f.machines(b, "reset", "--all")
+			before, start := o.traffic(b), time.Now()
+			r := o.run(b, "apply", "--yes")
+			took := time.Since(start)
+			if r.code != 0 {
+				b.Fatalf("apply exits with %d:\n%s", r.code, r.stderr)
 			}
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(took.Seconds()/float64(b.N), "apply-s")
-			b.ReportMetric(float64(sent)/1e6/float64(b.N), "workstation-MB")
-			b.ReportMetric(float64(share)/1e6/float64(b.N), "host-MB")
-		})
+			sent, share := o.trafficSince(b, before)
+			b.Logf("%s: %.0f s, %.0f MB from the workstation", name, took.Seconds(), float64(sent)/1e6)
+			times[name] = append(times[name], took)
+			megabytes[name+"-workstation-MB"] += float64(sent) / 1e6
+			megabytes[name+"-host-MB"] += float64(share) / 1e6
+		}
+	}
+	reportMedians(b, times)
+	for unit, total := range megabytes {
+		b.ReportMetric(total/float64(b.N), unit)
 	}
 }

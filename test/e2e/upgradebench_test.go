@@ -52,35 +52,37 @@ func BenchmarkUpgrade(b *testing.B) {
 
 // BenchmarkMinorUpgrade counts the failed requests while a cluster under load is upgraded to the next minor version, by
 // Kubewright and by kubeadm following its documentation. Kubewright builds the cluster in both cases, so kubeadm has
-// the same load balancers and the same flags for graceful API server shutdown.
+// the same load balancers and the same flags for graceful API server shutdown. The tools take turns.
 func BenchmarkMinorUpgrade(b *testing.B) {
 	f := newFixture(b, "minor-bench")
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "")
 	older, newer := minors(b, 1)
 	script := newKubeadmScript(b, o, newer)
-	for _, by := range []struct {
+	tools := []struct {
 		name    string
 		upgrade func(*testing.B)
 	}{
 		{"kubeadm", script.upgradeMinor},
 		{"kubewright", func(b *testing.B) { o.must(b, "apply", "--yes", "--kubernetes", newer) }},
-	} {
-		b.Run(by.name, func(b *testing.B) {
-			failed := 0
-			for b.Loop() {
-				b.StopTimer()
-				f.machines(b, "reset", "--all")
-				o.must(b, "apply", "--yes", "--kubernetes", older)
-				l := o.loaded(b)
-				b.StartTimer()
-				by.upgrade(b)
-				o.upgradedTo(b, newer)
-				failed += l.failed(b, by.name)
-				l.end(b)
-			}
-			b.ReportMetric(float64(failed)/float64(b.N), "failed-requests/op")
-		})
+	}
+	times, failed := map[string][]time.Duration{}, map[string]int{}
+	for b.Loop() {
+		for _, tool := range tools {
+			f.machines(b, "reset", "--all")
+			o.must(b, "apply", "--yes", "--kubernetes", older)
+			l := o.loaded(b)
+			start := time.Now()
+			tool.upgrade(b)
+			o.upgradedTo(b, newer)
+			times[tool.name] = append(times[tool.name], time.Since(start))
+			failed[tool.name] += l.failed(b, tool.name)
+			l.end(b)
+		}
+	}
+	reportMedians(b, times)
+	for name, total := range failed {
+		b.ReportMetric(float64(total)/float64(b.N), name+"-failed-requests/op")
 	}
 }
 
