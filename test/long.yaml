@@ -271,6 +271,9 @@ tests:
     needs: [bundles]
     covers: [engine, etcd, internal/component/leave, test/e2e/members_test.go]
     realTimes: true
+  - name: TestLostDataIsRewritten
+    needs: [bundles]
+    covers: [engine, etcd, test/e2e/lostdata_test.go]
   - name: TestEtcdMoves
     needs: [bundles]
     covers: [engine, etcd, internal/component/leave, test/e2e/etcdmoves_test.go]

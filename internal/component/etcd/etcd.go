@@ -200,7 +200,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		// after the certificates, which it needs to query the other members
 		s.Resources = append(s.Resources, stale)
 	}
-	if in.Members.learner[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
+	if in.Members.learner[h.Name] && !in.Members.stopped[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
 		// Move aside files left by a member that failed to start or lost its WAL. The new member would mistake them for
 		// its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})

@@ -21,7 +21,7 @@ import (
 // promoted when they have caught up. Healthy members are removed last. Where possible, this order never reduces the
 // number of healthy members below the number at the start.
 type Membership struct {
-	// Steps all run on the host of one member, which sends the changes to etcd.
+	// Steps send the changes to etcd from the host of one member. They also stop members whose data is lost.
 	Steps []plan.Step
 	// Problems are blockers and warnings.
 	Problems []plan.Finding
@@ -29,6 +29,7 @@ type Membership struct {
 	initial map[string]string // --initial-cluster for each member that has not started yet, by host
 	order   []string          // hosts whose members are removed, in order
 	learner map[string]bool   // hosts whose members are not promoted yet
+	stopped map[string]bool   // hosts whose old Pod is stopped, and whose data is set aside, by one of Steps
 	// stale holds, by host, the data that is set aside before the host's new member starts.
 	stale map[string]etcdmember.StaleData
 
@@ -76,7 +77,7 @@ func Members(in MembershipInput) Membership {
 	m := membership{MembershipInput: in, Membership: Membership{
 		initial: map[string]string{}, learner: map[string]bool{}, stale: map[string]etcdmember.StaleData{},
 	}}
-	m.replaced = map[string]string{}
+	m.replaced, m.stopped = map[string]string{}, map[string]bool{}
 	m.changeHost, m.listed = changeHost(in)
 	if m.changeHost == "" {
 		m.Problems = withClusterPrefix(m.Etcd, staleWarnings(in))
@@ -240,6 +241,7 @@ func (m *membership) plan() {
 		m.last = slices.Concat(m.last, m.enoughToAdd(path))
 	}
 	for _, c := range fresh {
+		m.stopLostMember(c.host)
 		m.addMember(c.host)
 		path.addVoter()
 	}

@@ -1,0 +1,33 @@
+package etcd
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+)
+
+// stopLostMember plans to stop the Pod of a member whose data is lost, and to set aside whatever it has written since.
+// The kubelet keeps restarting that Pod, and any restart can write a log with the old member's ID. The new member would
+// take that log for its own, and exit because the ID was removed.
+//
+// The step runs after the old member is removed, so nothing in the directory is needed. It runs before the new member
+// is added, so a run that resumes never stops the new member.
+func (m *membership) stopLostMember(h v1alpha1.Host) {
+	if m.etcdOn(h.Name).Log || m.Hosts[h.Name].Kubernetes.Manifests[m.Etcd.Name+".yaml"] == "" {
+		return
+	}
+	s := plan.Step{
+		StepID:   plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
+		Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)},
+		Resources: []resource.Resource{
+			container.StaticPodsGone{Names: []string{m.Etcd.Name}, Dir: staticpod.Dir, AtOnce: true},
+			files.SetAside{Path: m.Etcd.DataDir + "/member"},
+		},
+	}
+	m.stopped[h.Name] = true
+	m.Steps, m.last = append(m.Steps, s), []plan.Condition{plan.After(s.StepID)}
+}
