@@ -30,4 +30,6 @@ type CRI interface {
 	Container(ctx context.Context, container string) (*cri.ContainerStatus, error)
 	// StopContainer stops a container, and kills it if it has not exited within the given time.
 	StopContainer(ctx context.Context, container string, within time.Duration) error
+	// StopPod stops a sandbox, and kills any containers that still run in it.
+	StopPod(ctx context.Context, pod string) error
 }

@@ -32,7 +32,8 @@ func TestLostDataIsRewritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The agent completes the removal while apply is paused. A restart of the kubelet ends the Pod's back-off.
+	// The agent completes the removal while apply is paused. The kubelet restarts, as it does when a host reboots for a
+	// new disk. Without its API server, it then neither stops the old Pod nor starts the new one by itself.
 	signal(syscall.SIGSTOP)
 	o.on(t, "m3", "systemctl restart kubelet")
 	o.eventuallyOn(t, "m3", "the old Pod to write a log", "ls /var/lib/etcd/member/wal", ".wal")

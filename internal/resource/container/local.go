@@ -243,3 +243,12 @@ func (l *Local) StopContainer(ctx context.Context, container string, within time
 		&cri.StopContainerRequest{ContainerId: container, Timeout: int64(within.Seconds())})
 	return err
 }
+
+// StopPod stops a sandbox. The runtime kills any containers that still run in it.
+func (l *Local) StopPod(ctx context.Context, pod string) error {
+	ctx, cancel := context.WithTimeout(ctx, killTime)
+	defer cancel()
+	_, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopPodSandbox,
+		&cri.StopPodSandboxRequest{PodSandboxId: pod})
+	return err
+}

@@ -111,17 +111,11 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 			return err
 		}
 	}
-	var running []*cri.PodSandbox // as of the last successful query
-	var unseen error
 	why, err := resource.Poll(ctx, env, pollInterval, stopTimeout, func(ctx context.Context) (string, error) {
 		left, err := p.remaining(ctx, env)
 		if err != nil {
-			if ctx.Err() == nil {
-				unseen = err
-			}
 			return err.Error(), nil // the runtime may still recover
 		}
-		running, unseen = left, nil
 		if len(left) == 0 {
 			return "", nil
 		}
@@ -130,12 +124,17 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 		}
 		return "waiting for " + joinPodNames(left) + " to stop", err
 	})
-	switch {
-	case err != nil || why == "":
+	if err != nil || why == "" {
 		return err
-	case unseen != nil:
-		return resource.TransientError{Err: fmt.Errorf("cannot determine whether %s stopped: %w", strings.Join(p.Names, ", "),
-			unseen)}
+	}
+	// Ask again, because the timeout may have cut the last query short.
+	running, err := p.remaining(ctx, env)
+	if err != nil {
+		return resource.TransientError{Err: fmt.Errorf("cannot determine whether %s stopped: %w",
+			strings.Join(p.Names, ", "), err)}
+	}
+	if len(running) == 0 {
+		return nil
 	}
 	return p.forceStop(ctx, env, running)
 }
@@ -162,10 +161,16 @@ func (p StaticPodsGone) remaining(ctx context.Context, env *resource.Env) ([]*cr
 	return all, nil
 }
 
-// forceStop stops, through the runtime, the containers that the kubelet did not stop.
+// forceStop stops, through the runtime, the Pods that the kubelet did not stop. A kubelet that has reached no API
+// server since it started never stops them. The error makes the engine check again that they stay stopped.
 func (p StaticPodsGone) forceStop(ctx context.Context, env *resource.Env, left []*cri.PodSandbox) error {
 	if err := resource.StopContainers(ctx, env, left, resource.StopTime); err != nil {
 		return err
+	}
+	for _, pod := range left {
+		if err := env.CRI.StopPod(ctx, pod.GetId()); err != nil {
+			return fmt.Errorf("stopping %s: %w", pod.GetMetadata().GetName(), err)
+		}
 	}
 	return resource.TransientError{
 		Err: fmt.Errorf(

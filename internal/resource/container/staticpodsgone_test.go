@@ -53,17 +53,18 @@ func TestStaticPodsGone(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 
-		// If the kubelet does nothing, Apply stops the containers through the runtime and returns a transient error.
+		// If the kubelet does nothing, Apply stops the Pod through the runtime and returns a transient error.
 		var stopped []string
 		m.Before = func(op string) error {
-			if id, ok := strings.CutPrefix(op, "stop container "); ok {
+			if id, ok := strings.CutPrefix(op, "stop "); ok {
 				stopped = append(stopped, id)
 			}
 			return nil
 		}
 		err := p.Apply(t.Context(), env, resource.Observed{})
-		if _, passes := errors.AsType[resource.TransientError](err); !passes || !slices.Equal(stopped, []string{"c1"}) {
-			t.Errorf("%v, stopped containers %q", err, stopped)
+		if _, passes := errors.AsType[resource.TransientError](err); !passes ||
+			!slices.Equal(stopped, []string{"container c1", "pod kube-apiserver"}) {
+			t.Errorf("%v, stopped %q", err, stopped)
 		}
 		if names, err := env.Files.List(p.Dir); err != nil || !slices.Equal(names, []string{"etcd.yaml"}) {
 			t.Errorf("remaining manifests: %q, %v", names, err)

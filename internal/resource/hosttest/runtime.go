@@ -114,3 +114,10 @@ func (r runtimes) StopContainer(ctx context.Context, container string, _ time.Du
 	}
 	return r.m.before("stop container %s", container)
 }
+
+func (r runtimes) StopPod(ctx context.Context, pod string) error {
+	if _, err := r.at(ctx); err != nil {
+		return err
+	}
+	return r.m.before("stop pod %s", pod)
+}
