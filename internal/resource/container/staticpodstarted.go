@@ -23,9 +23,9 @@ type StaticPodStarted struct {
 	Digest string `json:"digest"`
 }
 
-// startTimeout is how long a restarted kubelet may take to start a static Pod. With a hanging API server, 62 s were
-// measured.
-const startTimeout = 75 * time.Second
+// startTimeout is how long a restarted kubelet may take to start a static Pod. With a hanging API server, 62 s and
+// 121 s were measured.
+const startTimeout = 150 * time.Second
 
 // ID identifies the resource by the Pod's name.
 func (p StaticPodStarted) ID() resource.ID {

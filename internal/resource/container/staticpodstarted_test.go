@@ -42,9 +42,9 @@ func TestStaticPodStarted(t *testing.T) {
 			Containers: []*cri.Container{aContainer}}, started, true, []string{"stop container c1",
 			"restart kubelet.service"}, ""},
 		{"restart does not help", &hosttest.Runtime{}, &hosttest.Runtime{}, true, []string{"restart kubelet.service"},
-			"still has not started etcd, 1m15s after"},
+			"still has not started etcd, 2m30s after"},
 		{"runtime stops", &hosttest.Runtime{}, nil, true, []string{"restart kubelet.service"},
-			"still has not started etcd, 1m15s after"},
+			"still has not started etcd, 2m30s after"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
