@@ -23,8 +23,8 @@ type StaticPodStarted struct {
 	Digest string `json:"digest"`
 }
 
-// startTimeout is how long a restarted kubelet may take to start a static Pod. With a hanging API server, 62 s and
-// 121 s were measured.
+// startTimeout limits the wait for the kubelet to start a static Pod. A restarted kubelet can take two minutes if its
+// API server hangs.
 const startTimeout = 150 * time.Second
 
 // ID identifies the resource by the Pod's name.
