@@ -269,11 +269,11 @@ tests:
     realTimes: true
   - name: TestMembersComeAndGo
     needs: [bundles]
-    covers: [engine, etcd, internal/component/leave, test/e2e/members_test.go]
+    covers: [engine, etcd, internal/component/leave, internal/resource/container, test/e2e/members_test.go]
     realTimes: true
   - name: TestLostDataIsRewritten
     needs: [bundles]
-    covers: [engine, etcd, test/e2e/lostdata_test.go]
+    covers: [engine, etcd, internal/resource/container, test/e2e/lostdata_test.go]
   - name: TestEtcdMoves
     needs: [bundles]
     covers: [engine, etcd, internal/component/leave, test/e2e/etcdmoves_test.go]
