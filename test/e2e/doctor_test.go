@@ -211,8 +211,15 @@ func (o operator) unpackSupportBundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(t, "tar", "--extract", "--gzip", "--strip-components=1", "--directory="+dir, "--file="+file)
-	for _, name := range []string{"cluster.yaml", "diagnosis.json", "doctor.txt", "status.txt", "check.txt", "plan.txt",
-		"hosts/m1/facts.json", "hosts/m1/logs/etcd.log", "hosts/m1/logs/kube-apiserver.log",
+	// A report on a cluster without any findings is one short line, so its size proves nothing.
+	for name, want := range map[string]string{
+		"cluster.yaml": "name: e2e", "diagnosis.json": `"cluster": "e2e"`, "doctor.txt": "healthy",
+		"status.txt": "Etcd: ", "check.txt": "CHECK OUTCOME HOSTS FOUND", "plan.txt": "hosts: nothing to do",
+		"hosts/m1/facts.json": `"hostname": "m1"`,
+	} {
+		mentions(t, must(t, "cat", filepath.Join(dir, name)), want)
+	}
+	for _, name := range []string{"hosts/m1/logs/etcd.log", "hosts/m1/logs/kube-apiserver.log",
 		"hosts/m4/logs/kubelet.service.log", "hosts/m5/logs/kubewright-endpoint.service.log"} {
 		if i, err := os.Stat(filepath.Join(dir, name)); err != nil || i.Size() < 50 {
 			t.Errorf("%s in the support bundle is %v, %v", name, i, err)
