@@ -470,7 +470,7 @@ tests:
     covers: [renewal, test/e2e/renewal_test.go]
   - name: TestRotation
     needs: [bundles]
-    covers: [keys, test/e2e/rotation_test.go]
+    covers: [keys, test/e2e/rotation_test.go, test/e2e/doctor_test.go]
     realTimes: true
   - name: TestRotationKilled
     needs: [bundles]

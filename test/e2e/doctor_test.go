@@ -211,18 +211,24 @@ func (o operator) unpackSupportBundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(t, "tar", "--extract", "--gzip", "--strip-components=1", "--directory="+dir, "--file="+file)
-	// A report on a cluster without any findings is one short line, so its size proves nothing.
+	// Doctor says "appears" if it could not run a check, for example if it cannot read the kernel log.
+	if got := must(t, "cat", filepath.Join(dir, "doctor.txt")); !strings.HasPrefix(got, "e2e is healthy") &&
+		!strings.HasPrefix(got, "e2e appears healthy") {
+		t.Errorf("doctor.txt in the support bundle does not report a healthy cluster:\n%s", got)
+	}
 	for name, want := range map[string]string{
-		"cluster.yaml": "name: e2e", "diagnosis.json": `"cluster": "e2e"`, "doctor.txt": "healthy",
-		"status.txt": "Etcd: ", "check.txt": "CHECK OUTCOME HOSTS FOUND", "plan.txt": "hosts: nothing to do",
+		"cluster.yaml": "name: e2e", "diagnosis.json": `"cluster": "e2e"`, "status.txt": "Etcd: ",
+		"check.txt": "CHECK OUTCOME HOSTS FOUND", "plan.txt": "hosts: nothing to do",
 		"hosts/m1/facts.json": `"hostname": "m1"`,
 	} {
 		mentions(t, must(t, "cat", filepath.Join(dir, name)), want)
 	}
 	for _, name := range []string{"hosts/m1/logs/etcd.log", "hosts/m1/logs/kube-apiserver.log",
 		"hosts/m4/logs/kubelet.service.log", "hosts/m5/logs/kubewright-endpoint.service.log"} {
-		if i, err := os.Stat(filepath.Join(dir, name)); err != nil || i.Size() < 50 {
-			t.Errorf("%s in the support bundle is %v, %v", name, i, err)
+		// The first line names the source of the log, and is there even if the log is empty or unreadable.
+		_, lines, _ := strings.Cut(must(t, "cat", filepath.Join(dir, name)), "\n")
+		if strings.TrimSpace(lines) == "" || strings.Contains(lines, "-- cannot read this log: ") {
+			t.Errorf("%s in the support bundle is empty or incomplete:\n%s", name, lines)
 		}
 	}
 	if runs, err := filepath.Glob(dir + "/runs/*.jsonl"); err != nil || len(runs) == 0 {
