@@ -3,41 +3,27 @@
 package manifests_test
 
 import (
-	"context"
-	"encoding/base64"
-	"flag"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
 )
-
-var programs = flag.String("programs", "", "directory with etcd and kube-apiserver, for TestRealAPIServer")
 
 // TestRealAPIServer runs all scenarios against etcd and kube-apiserver, without controllers. It adds those that need
 // validation, defaults, conversion or admission.
 func TestRealAPIServer(t *testing.T) {
-	env, api := startAPIServer(t)
+	server := apiservertest.Start(t)
 	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
 		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize}
 	maps.Copy(all, scenarios)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, env, api, name)
+			s := newSite(t, server.Env, server.API, name)
 			records, err := s.client.List(t.Context(), kube.Ref{APIVersion: "v1", Kind: "ConfigMap"},
 				"kubewright.dev/manifest-record")
 			if err != nil {
@@ -132,7 +118,7 @@ func redefinition(s *site) {
 func deadWebhook(s *site) {
 	hook := "{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: " +
 		"{name: $NS}, webhooks: [{name: a.b.test, sideEffects: None, admissionReviewVersions: [v1], clientConfig: " +
-		"{url: 'https://" + freeAddress(s.T) + "'}, rules: [{apiGroups: [$NS.test], apiVersions: [v1], " +
+		"{url: 'https://" + apiservertest.FreeAddress(s.T) + "'}, rules: [{apiGroups: [$NS.test], apiVersions: [v1], " +
 		"operations: [CREATE], resources: [things]}]}]}"
 	s.put(hook)
 	s.list("shop", definition(sizeField, "v1"), thing("v1", "")).Timeout = "2s"
@@ -164,69 +150,4 @@ func large(s *site) {
 		phase.run()
 		s.Logf("%s took %s", phase.name, time.Since(start))
 	}
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
-
-func startAPIServer(t *testing.T) (*resource.Env, kubeapi.API) {
-	if *programs == "" {
-		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
-	}
-	dir, ca, server, etcd, peer := t.TempDir(), resourcetest.Ours(), freeAddress(t), freeAddress(t), freeAddress(t)
-	crt, key := resourcetest.Pair(ca, pki.Request{CommonName: "admin", Organizations: []string{"system:masters"},
-		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Server: true, Client: true,
-		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
-	for name, content := range map[string]string{"ca.crt": string(ca.Certificate), "a.crt": crt, "a.key": key} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, line := range []string{
-		fmt.Sprintf(`etcd --data-dir=data --unsafe-no-fsync --listen-client-urls=http://%s
-			--advertise-client-urls=http://%[1]s --listen-peer-urls=http://%s --initial-advertise-peer-urls=http://%[2]s
-			--initial-cluster=default=http://%[2]s`, etcd, peer),
-		fmt.Sprintf(`kube-apiserver --etcd-servers=http://%s --bind-address=127.0.0.1 --secure-port=%d
-			--advertise-address=127.0.0.1 --endpoint-reconciler-type=none --tls-cert-file=a.crt
-			--tls-private-key-file=a.key --client-ca-file=ca.crt --service-account-key-file=a.key
-			--service-account-signing-key-file=a.key --service-account-issuer=a --authorization-mode=RBAC`,
-			etcd, netip.MustParseAddrPort(server).Port()),
-	} {
-		words := strings.Fields(line)
-		c := exec.CommandContext(t.Context(), filepath.Join(*programs, words[0]), words[1:]...)
-		c.Dir = dir
-		if err := c.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Wait() }) // the context has killed it
-	}
-	env, inBase64 := hosttest.New("m", nil).Env(nil), base64.StdEncoding.EncodeToString
-	env.Kube = &kube.Pool{}
-	t.Cleanup(env.Kube.Close)
-	resourcetest.WriteFile(t, env, "/conf", fmt.Sprintf(`current-context: a
-contexts: [{name: a, context: {cluster: a, user: a}}]
-clusters: [{name: a, cluster: {server: "https://%s", certificate-authority-data: %s}}]
-users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
-		server, inBase64(ca.Certificate), inBase64([]byte(crt)), inBase64([]byte(key))))
-	api := kubeapi.API{Kubeconfig: "/conf", Servers: []string{server}}
-	why, err := resource.Poll(t.Context(), env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
-		c, err := api.Open(ctx, env)
-		if err == nil {
-			_, err = c.Get(ctx, kube.NamespaceRef("kube-public"))
-		}
-		if err != nil {
-			return kubeapi.RetryProbe(ctx, err)
-		}
-		return "", nil
-	})
-	if why != "" || err != nil {
-		t.Fatal(why, err)
-	}
-	return env, api
 }

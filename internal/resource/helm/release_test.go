@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
 )
 
 // password is a value that no output may contain.
@@ -285,9 +286,10 @@ func (s server) uninstall(t *testing.T) {
 	go func() { done <- removed.Apply(t.Context(), s.env, resource.Observed{}) }()
 	const now = `"2026-01-01T00:00:00Z"`
 	s.await(t, "the hook", func(context.Context) bool {
-		return len(done) > 0 || command(t, s.dir, `kubectl --namespace uninstall patch job hook --subresource=status `+
-			`--type=merge -p {"status":{"startTime":`+now+`,"completionTime":`+now+`,"succeeded":1,"conditions":[`+
-			`{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}`).Run() == nil
+		return len(done) > 0 || apiservertest.Command(t, s.dir,
+			`kubectl --namespace uninstall patch job hook --subresource=status `+
+				`--type=merge -p {"status":{"startTime":`+now+`,"completionTime":`+now+`,"succeeded":1,"conditions":[`+
+				`{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}`).Run() == nil
 	})
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -383,7 +385,7 @@ func TestSubchartsMatchHelm(t *testing.T) {
 		t.Fatal(err)
 	}
 	for values, want := range helm.UmbrellaCases {
-		c := command(t, dir, "helm template top top.tgz --include-crds --values=-")
+		c := apiservertest.Command(t, dir, "helm template top top.tgz --include-crds --values=-")
 		c.Stdin = bytes.NewBufferString(values)
 		out, err := c.CombinedOutput()
 		var names []string

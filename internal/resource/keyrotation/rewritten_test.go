@@ -4,36 +4,18 @@ package keyrotation_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
-
-var programs = flag.String("programs", "", "directory with etcd, kube-apiserver and kubectl, for TestRewritten")
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
 
 const storedObjects = `
 {apiVersion: v1, kind: Secret, metadata: {name: fixed}, immutable: true, stringData: {a: b}}
@@ -48,36 +30,13 @@ const storedObjects = `
 // With two real etcds and an API server, the data goes from unencrypted to one key, to another key, to fewer encrypted
 // resources, and back to unencrypted.
 func TestRewritten(t *testing.T) {
-	if *programs == "" {
-		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
-	}
-	dir, env := t.TempDir(), hosttest.New("m", nil).Env(nil)
-	write := func(name, content string) {
-		resourcetest.WriteFile(t, env, "/"+name, content)
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	command := func(line string) *exec.Cmd {
-		words := strings.Fields(line)
-		c := exec.CommandContext(t.Context(), filepath.Join(*programs, words[0]), words[1:]...)
-		c.Dir = dir
-		return c
-	}
-	start := func(line string) (stop func()) {
-		c := command(line)
-		if err := c.Start(); err != nil {
-			t.Fatal(err)
-		}
-		stop = func() { _, _ = c.Process.Kill(), c.Wait() }
-		t.Cleanup(stop)
-		return stop
-	}
+	server := apiservertest.New(t)
+	dir, env := server.Dir, server.Env
 	kubectl := func(line, objects string) {
 		t.Helper()
 		if why, err := resource.Poll(t.Context(), env, time.Second, time.Minute,
 			func(context.Context) (string, error) {
-				c := command("kubectl --kubeconfig=conf --cache-dir=cache " + line)
+				c := apiservertest.Command(t, dir, "kubectl "+line)
 				c.Stdin = strings.NewReader(strings.ReplaceAll("\n"+objects, "\n{", "\n---\n{"))
 				if out, err := c.CombinedOutput(); err != nil {
 					return fmt.Sprintf("%v: %s", err, out), nil
@@ -87,28 +46,9 @@ func TestRewritten(t *testing.T) {
 			t.Fatal(line, why, err)
 		}
 	}
-	ca, server := resourcetest.Ours(), freeAddress(t)
-	crt, key := resourcetest.Pair(ca, pki.Request{CommonName: "admin", Organizations: []string{"system:masters"},
-		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Server: true, Client: true,
-		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
-	write("ca.crt", string(ca.Certificate))
-	write("a.crt", crt)
-	write("a.key", key)
-	write("conf", fmt.Sprintf(`current-context: a
-contexts: [{name: a, context: {cluster: a, user: a}}]
-clusters: [{name: a, cluster: {server: "https://%s", certificate-authority-data: %s}}]
-users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
-		server, inBase64(string(ca.Certificate)), inBase64(crt), inBase64(key)))
-	etcd := func(name string) string {
-		url, peer := "https://"+freeAddress(t), "http://"+freeAddress(t)
-		start(fmt.Sprintf(`etcd --data-dir=%s --listen-client-urls=%s --advertise-client-urls=%[2]s
-			--listen-peer-urls=%s --initial-advertise-peer-urls=%[3]s --initial-cluster=default=%[3]s
-			--cert-file=a.crt --key-file=a.key --trusted-ca-file=ca.crt`, name, url, peer))
-		return url
-	}
-	r := keyrotation.Rewritten{API: kubeapi.API{Kubeconfig: "/conf", Servers: []string{server}}, Prefix: "/registry",
-		Etcd: []string{"https://" + freeAddress(t), etcd("main")}, EventsEtcd: []string{etcd("events")},
-		EtcdCA: "/ca.crt", EtcdClient: "/a"}
+	r := keyrotation.Rewritten{API: server.API, Prefix: "/registry", EtcdCA: "/ca.crt", EtcdClient: "/a",
+		Etcd:       []string{"https://" + apiservertest.FreeAddress(t), server.StartEtcd(t, "main")},
+		EventsEtcd: []string{server.StartEtcd(t, "events")}}
 	stop := func() {}
 	// serve restarts the API server. Each entry is a resource followed by its key names, with "-" for no encryption.
 	serve := func(entries ...string) {
@@ -125,14 +65,10 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 				text += "  - " + provider + "\n"
 			}
 		}
-		write("encryption", text)
-		stop = start(fmt.Sprintf(`kube-apiserver --etcd-servers=%s --etcd-servers-overrides=/events#%s
-			--etcd-cafile=ca.crt --etcd-certfile=a.crt --etcd-keyfile=a.key --bind-address=127.0.0.1 --secure-port=%d
-			--advertise-address=192.0.2.1 --tls-cert-file=a.crt --tls-private-key-file=a.key --client-ca-file=ca.crt
-			--service-account-key-file=a.key --service-account-signing-key-file=a.key --service-account-issuer=a
-			--encryption-provider-config=encryption --authorization-mode=RBAC --audit-log-path=audit.log
-			--audit-policy-file=policy`, r.Etcd[1], r.EventsEtcd[0], netip.MustParseAddrPort(server).Port()))
-		kubectl("get --raw /readyz", "")
+		server.WriteFile(t, "encryption", text)
+		stop = server.StartAPIServer(t, fmt.Sprintf(`--etcd-servers=%s --etcd-servers-overrides=/events#%s
+			--encryption-provider-config=encryption --audit-log-path=audit.log --audit-policy-file=policy`,
+			r.Etcd[1], r.EventsEtcd[0]))
 	}
 	refused := func(r keyrotation.Rewritten, words ...string) {
 		t.Helper()
@@ -145,7 +81,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 		}
 	}
 	const apply = "apply --server-side --validate=false -f -"
-	write("policy", "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]")
+	server.WriteFile(t, "policy", "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]")
 	serve("*.* -")
 	kubectl(apply, storedObjects)
 	kubectl(apply, "{apiVersion: example.com/v1, kind: Thing, metadata: {name: t}}")
@@ -166,7 +102,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 	kubectl(apply, strings.Replace(storedObjects, "served: true", "served: false", 1)+`
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: w},
  webhooks: [{name: w.example.com, sideEffects: None, admissionReviewVersions: [v1],
- clientConfig: {url: "https://`+freeAddress(t)+`"},
+ clientConfig: {url: "https://`+apiservertest.FreeAddress(t)+`"},
  rules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [secrets]}]}]}`)
 	serve("*.* b a")
 	r.Marker = "k8s:enc:secretbox:v1:b:"
