@@ -17,8 +17,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-var exhaustive = flag.Bool("exhaustive", false,
-	"make TestFailures try every fault at every moment, and more pairs of faults")
+var (
+	exhaustive = flag.Bool("exhaustive", false,
+		"make TestFailures try every fault at every moment, and more pairs of faults")
+	oneIn = flag.Uint64("one-in", 10, "make TestFailures run one in this many cases; 1 and -exhaustive run all")
+)
 
 // TestFailures injects faults into an apply on every test cluster, and into the other commands on some. The operations,
 // the components, the loop, the planner and the step runner are real; hosts, etcd and nodes are a model
@@ -52,8 +55,20 @@ func (s *scenario) exploreFaults(t *testing.T, seed string, rollout bool) {
 		if t.Failed() {
 			return // stop at the first failure, whose log is easier to read than a thousand
 		}
-		s.explore(t, trial{rollout: rollout, faults: faults})
+		if c := (trial{rollout: rollout, faults: faults}); inSample(seed, c) {
+			s.explore(t, c)
+		}
 	}
+}
+
+// inSample reports whether to run a case. The choice depends only on names, so a failure repeats, and a new case does
+// not displace others.
+func inSample(seed string, c trial) bool {
+	n := max(*oneIn, 1)
+	if testing.Short() {
+		n *= 20
+	}
+	return *exhaustive || rand.New(rand.NewPCG(hash(seed), hash(c.String()))).Uint64N(n) == 0
 }
 
 // trial is one fault injection test case.

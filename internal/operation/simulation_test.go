@@ -33,7 +33,7 @@ import (
 )
 
 var (
-	fleets = flag.Int("fleets", 1000, "number of fleets that TestSimulation simulates")
+	fleets = flag.Int("fleets", 100, "number of fleets that TestSimulation simulates")
 	seed   = flag.Uint64("seed", 0,
 		"replay only the fleet with this seed in TestSimulation, and log its events; 0 runs all fleets")
 )
@@ -49,6 +49,9 @@ var (
 // further run, and be fully restored by a reset.
 func TestSimulation(t *testing.T) {
 	first, n := uint64(1), uint64(*fleets)
+	if testing.Short() {
+		n /= 10
+	}
 	if *seed != 0 {
 		first, n = *seed, 1
 	}

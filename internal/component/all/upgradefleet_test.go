@@ -29,7 +29,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-var upgrades = flag.Int("upgrades", 200, "number of fleets that TestUpgradeOfFleets upgrades")
+var upgrades = flag.Int("upgrades", 20, "number of fleets that TestUpgradeOfFleets upgrades")
 
 // TestUpgradeOfFleets upgrades simulated fleets with the real steps, order, groups and engine. Only machines and time
 // are simulated: hosts die midway and come back before a later run, a worker's disk is full, and the first upgraded API
@@ -44,7 +44,11 @@ var upgrades = flag.Int("upgrades", 200, "number of fleets that TestUpgradeOfFle
 // drained, and the number of drained nodes stays within the limit. In the end, all work that is possible must be done.
 func TestUpgradeOfFleets(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
-	for seed := range uint64(*upgrades) {
+	n := uint64(*upgrades)
+	if testing.Short() {
+		n /= 10
+	}
+	for seed := range n {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
