@@ -21,6 +21,8 @@ type Context struct {
 	// Cluster is the desired state. Its hosts have InternalAddresses, even where the cluster file leaves them to be
 	// detected.
 	Cluster *cluster.Cluster
+	// Stored holds the settings that the cluster remembers from earlier applies.
+	Stored cluster.Stored
 	// Hosts holds the facts of the reachable hosts in the cluster file, by name.
 	Hosts map[string]facts.Host
 	// Leaving lists the hosts that were removed from the cluster file, in the order in which they leave the cluster.

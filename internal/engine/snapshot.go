@@ -52,6 +52,8 @@ type Snapshot struct {
 	Time time.Time
 	// Cluster is the desired state. Its hosts have internal addresses, and it omits machines that are being renamed.
 	Cluster *cluster.Cluster
+	// Stored holds the settings that the cluster remembers from earlier applies.
+	Stored cluster.Stored
 	// Hosts holds the facts of the reachable hosts in the cluster file, and Former those of the other connected hosts.
 	Hosts, Former map[string]facts.Host
 	// Missing holds the reason for each host in the cluster file that is unreachable, and FormerMissing for the others.

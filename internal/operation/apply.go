@@ -54,7 +54,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		var more []plan.Step
 		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: v.Keys,
 			External: v.External, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
-			FirstStep: inventory.IdentityStep})
+			Stored: v.Stored, FirstStep: inventory.IdentityStep})
 		steps = append(steps, more...)
 	}
 	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)

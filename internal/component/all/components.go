@@ -19,6 +19,8 @@ import (
 // Input holds the desired state and the state that a session observed.
 type Input struct {
 	Cluster *cluster.Cluster
+	// Stored holds the settings that the cluster remembers from earlier applies.
+	Stored cluster.Stored
 	// Hosts holds the facts of the reachable hosts, by name.
 	Hosts map[string]facts.Host
 	// Leaving lists the hosts that were removed from the cluster file, sorted by name.
@@ -66,7 +68,7 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
 		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), Ahead: bundle.NewSet(now.Ahead, w.Bundles...),
 		Leaves: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
-		Running: inventory.Bootstrapped(w.Hosts),
+		Running: inventory.Bootstrapped(w.Hosts), Stored: w.Stored,
 
 		Executor: component.Executor(w.Cluster, w.Hosts),
 	}
