@@ -35,6 +35,7 @@ var layers = []string{
 	"resource/*",
 	"resource/workload",
 	"resource/kubenode",
+	"resource/ownership",
 	"resource/kubeapi",
 	"resource/container resource/credential",
 	"resource/files",
