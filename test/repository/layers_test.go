@@ -33,7 +33,7 @@ var layers = []string{
 	"resource/container/*",
 	"resource/container/containerd",
 	"resource/*",
-	"resource/workload",
+	"resource/volume resource/workload",
 	"resource/kubenode",
 	"resource/ownership",
 	"resource/kubeapi",
