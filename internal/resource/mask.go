@@ -22,15 +22,7 @@ import (
 // Mask cannot detect a secret that looks like an ordinary word and has an innocuous name.
 func Mask(text string) string {
 	m := masking{indent: -1}
-	var b strings.Builder
-	for line := range strings.Lines(text) {
-		content, ended := strings.CutSuffix(line, "\n")
-		b.WriteString(m.line(content))
-		if ended {
-			b.WriteByte('\n')
-		}
-	}
-	shown := b.String()
+	shown := maskLines(text, m.line)
 	if strings.Contains(shown, Hidden) {
 		shown = WithoutDigest(shown) // the digest would let a reader verify guesses of the hidden text
 	}
@@ -63,6 +55,7 @@ type maskPatterns struct {
 	digest, sshType    *regexp.Regexp   // prefixes of random-looking words that are not secret
 	hex                *regexp.Regexp
 	manifest           *regexp.Regexp // the digest annotation of a manifest
+	valuesKey, anchor  *regexp.Regexp // for comments and invalid YAML
 }
 
 // secretPatterns compiles the patterns on first use, because most agents never need them.
@@ -81,11 +74,13 @@ var secretPatterns = sync.OnceValue(func() maskPatterns {
 			regexp.MustCompile(`(?i)\b(?:bearer|basic)[ \t]+([^ \t"']+)`),
 			regexp.MustCompile(`://[^/\s:@"']*:([^/\s@"']+)@`),
 		},
-		word:     regexp.MustCompile(`[\w+/-]{20,}={0,2}`),
-		digest:   regexp.MustCompile(`sha(?:256|512):$`),
-		sshType:  regexp.MustCompile(`(?:ssh|ecdsa|sk)-[\w@.-]+ $`),
-		hex:      regexp.MustCompile(`^[0-9a-fA-F]{32,}$`),
-		manifest: regexp.MustCompile(`(?m)^( +` + regexp.QuoteMeta(ManifestAnnotation) + `: ).*`),
+		word:      regexp.MustCompile(`[\w+/-]{20,}={0,2}`),
+		digest:    regexp.MustCompile(`sha(?:256|512):$`),
+		sshType:   regexp.MustCompile(`(?:ssh|ecdsa|sk)-[\w@.-]+ $`),
+		hex:       regexp.MustCompile(`^[0-9a-fA-F]{32,}$`),
+		valuesKey: regexp.MustCompile(`\bvalues["']?\s*:`),
+		anchor:    regexp.MustCompile(`(?:^|[\s\[{,])&[\w-]+`),
+		manifest:  regexp.MustCompile(`(?m)^( +` + regexp.QuoteMeta(ManifestAnnotation) + `: ).*`),
 	}
 })
 
@@ -110,6 +105,8 @@ func (m *masking) line(line string) string {
 	case m.indent >= 0 && (m.next || in > m.indent || m.items && in == m.indent && line[in] == '-'):
 		m.next = false
 		m.trackQuote(line)
+		return nothing
+	case m.items && line[in] == '#': // a comment does not end a block, however it is indented
 		return nothing
 	}
 	*m = masking{indent: -1}
