@@ -22,6 +22,7 @@ func (d *document) decodeChartValues(n *yaml.Node, field string) map[string]any 
 		d.positions[field] = position{mistake.Line, 1}
 		d.reject(field, "", "%s", mistake.Message)
 	}
+	d.warnAboutInlinePasswords(field, value)
 	values, _ := value.(map[string]any)
 	return values
 }

@@ -1,0 +1,56 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// warnAboutInlinePasswords warns about each chart value at or below a field that seems to be a password. It never
+// quotes the value.
+func (d *document) warnAboutInlinePasswords(field string, value any) {
+	switch value := value.(type) {
+	case []any:
+		for i, item := range value {
+			d.warnAboutInlinePasswords(fmt.Sprintf("%s[%d]", field, i), item)
+		}
+	case map[string]any:
+		for key, item := range value {
+			name := key
+			if key == "value" { // an environment variable
+				name, _ = value["name"].(string)
+			}
+			if isPassword(name, item) {
+				d.warn(join(field, key), "a file in valuesFiles that is outside version control",
+					"a password seems to be written inline, and control planes store the cluster file unencrypted")
+			}
+			d.warnAboutInlinePasswords(shorten(join(field, key)), item)
+		}
+	}
+}
+
+// isPassword reports whether a named value seems to be a credential. Charts also have many values that only refer to a
+// Secret, such as existingSecret and passwordKey; these do not count.
+func isPassword(name string, value any) bool {
+	switch value := value.(type) {
+	case nil, bool, []any, map[string]any:
+		return false
+	case string:
+		if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") || strings.Contains(value, "$(") {
+			return false
+		}
+		if address, err := url.Parse(value); err == nil {
+			if password, _ := address.User.Password(); password != "" {
+				return true
+			}
+		}
+		if strings.Contains(value, "PRIVATE KEY-----") {
+			return true
+		}
+	}
+	name = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "_", ""), "-", "")
+	return !strings.HasPrefix(name, "existing") && slices.ContainsFunc([]string{
+		"password", "passwd", "passphrase", "token", "apikey", "clientsecret", "secretaccesskey",
+	}, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}
