@@ -17,6 +17,9 @@ type Cluster struct {
 	Kind string `json:"kind"`
 	// Name of the cluster, a DNS label. It appears in kubeconfigs, certificates and confirmation prompts.
 	Name string `json:"name"`
+	// DeletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's
+	// name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
+	DeletionProtection *bool `json:"deletionProtection,omitempty"`
 	// SSH sets the user, port, key and bastion for all hosts. Omit it if ~/.ssh/config sets them.
 	SSH SSH `json:"ssh,omitempty"`
 	// Hosts lists the machines and their roles. Three control plane nodes tolerate the loss of one. A host that is

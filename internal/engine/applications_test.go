@@ -205,7 +205,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 			}
 			var changes []resource.Change
 			for _, name := range names {
-				changes = append(changes, resource.Change{What: name, Old: "present", New: "absent"})
+				changes = append(changes, resource.Change{What: name, Action: resource.Delete})
 			}
 			*o = o.WithDetails(changes)
 			return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -184,9 +185,21 @@ func (a *action) removePod(pod string) {
 	}
 }
 
+// isDestructive reports whether a later apply cannot undo a resource's change. It does not use the registered traits,
+// so that the exploration notices a kind whose risk is understated.
+func isDestructive(r resource.Resource) bool {
+	switch r.(type) {
+	case etcdmember.Absent, etcdmember.Retired, etcdmember.StaleData, kubenode.Absent, credential.NoCAKey,
+		checkpoint.Valid, container.StaticPodsGone, container.RuntimeChanged, container.RootMoved,
+		containerd.StoreRebuilt, reboot.Command:
+		return true
+	}
+	return slices.Contains([]string{"objects", "add-ons", "obsolete-objects", "releases"}, r.ID().Kind)
+}
+
 func (a *action) apply(r resource.Resource) error {
 	k := &a.m.facts.Kubernetes
-	if _, destructive := r.(resource.Destructive); destructive {
+	if isDestructive(r) {
 		a.checkPrerequisites(a.step, "applies "+r.ID().String())
 	}
 	a.checkCommandChanges(r)

@@ -24,7 +24,7 @@ type Escalation struct {
 	// Action describes what apply does, as an imperative: "restart kubelet.service".
 	Action string
 	// Fix is applied when the probe has failed without interruption for the duration After. If Fix finds nothing to
-	// change, it is tried again later. It changes the host at most once per step. It must not be Destructive: a change
+	// change, it is tried again later. It changes the host at most once per step. It must not be destructive: a change
 	// that loses data is an ordinary resource of the step.
 	Fix   Resource
 	After time.Duration

@@ -5,13 +5,9 @@
 package resource
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -71,42 +67,7 @@ type Filler interface {
 	Empty(ctx context.Context, env *Env, previous Observed) error
 }
 
-// Runs is a resource that represents running workloads (Pods), which depend on other resources. It is undone before all
-// other resources, regardless of the order in which they were applied.
-type Runs interface {
-	// Runs is a marker method.
-	Runs()
-}
-
-// UndoneLast is a resource that other resources need while they are undone. It is undone last, regardless of the order
-// in which they were applied.
-type UndoneLast interface {
-	// UndoneLast is a marker method.
-	UndoneLast()
-}
-
-// OfCluster is a resource, such as an API object, that belongs to the cluster and not to the host that applies it. It
-// remains when that host is removed.
-type OfCluster interface {
-	// OfCluster is a marker method.
-	OfCluster()
-}
-
-// Destructive is a resource whose changes cannot be undone by a later apply. The engine never applies it after a
-// failure among its prerequisites, or if the plan that the user saw did not announce it.
-type Destructive interface {
-	// Destructive is a marker method.
-	Destructive()
-}
-
-// PlannedOnly is a resource that restarts a service because of a state that can arise at any moment. The engine applies
-// it only if the plan shows its change, because the limits on disruptions follow from the plan.
-type PlannedOnly interface {
-	// PlannedOnly is a marker method.
-	PlannedOnly()
-}
-
-// Downstream is a PlannedOnly resource whose process reads files that earlier steps on its host write. Its restart can
+// Downstream is a RiskRestart resource whose process reads files that earlier steps on its host write. Its restart can
 // be observed only after those steps have run, so the plan predicts it.
 type Downstream interface {
 	// Upstream returns the unit or manifest that defines the process, and the resources that write the files.
@@ -190,40 +151,6 @@ const MaxText = 64 << 10
 
 // Value returns an observed property, or "" if it was not observed.
 func (o Observed) Value(name string) string { return o.Values[name] }
-
-// Change describes one difference between the actual and the desired state.
-type Change struct {
-	// What is the property that changes: "content", "mode", "state". It is "present" if the whole resource is created
-	// or removed.
-	What string `json:"what"`
-	Old  string `json:"old,omitempty"`
-	New  string `json:"new,omitempty"`
-	// Lines is a unified diff of a text: " same", "-old", "+new", "@@ … @@".
-	Lines []string `json:"lines,omitempty"`
-	// Why gives the reason if it is not obvious: "because /etc/containerd/config.toml changes".
-	Why string `json:"why,omitempty"`
-	// Disturbs is set if the change briefly disrupts something that is running.
-	Disturbs bool `json:"disturbs,omitempty"`
-	// Inert is set if the change does not require restarting the resource's consumers.
-	Inert bool `json:"-"`
-}
-
-// Triggers reports whether the changes require restarting the resource's consumers.
-func Triggers(changes []Change) bool {
-	return slices.ContainsFunc(changes, func(c Change) bool { return !c.Inert })
-}
-
-func (c Change) String() string {
-	var s strings.Builder
-	s.WriteString(c.What)
-	if c.Old != "" || c.New != "" {
-		fmt.Fprintf(&s, ": %s → %s", cmp.Or(c.Old, "none"), cmp.Or(c.New, "none"))
-	}
-	if c.Why != "" {
-		fmt.Fprintf(&s, " (%s)", c.Why)
-	}
-	return s.String()
-}
 
 // BlockedError reports that a resource cannot be applied on this host. Retrying does not help.
 type BlockedError struct{ Reason string }

@@ -50,7 +50,7 @@ func TestEveryProbeHasAnEscalation(t *testing.T) {
 }
 
 func checkEscalation(x resource.Escalation) (problem string) {
-	_, destructive := x.Fix.(resource.Destructive)
+	destructive := x.Fix != nil && kinds.TraitsOf(x.Fix.ID()).Risk >= resource.RiskPrune
 	switch {
 	case x.Action == "" && x.Advice == "":
 		return "it has neither an action nor advice"

@@ -30,6 +30,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path
@@ -214,8 +215,8 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			env := machine
-			switch _, ofAPI := r.(resource.OfCluster); {
-			case ofAPI:
+			switch {
+			case kinds.TraitsOf(r.ID()).Scope == resource.ScopeCluster:
 				r, env = served.retarget(t, r), served.env
 			case s.Host != host || !inKubeadmDirs(r):
 				continue

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/manifests"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
@@ -32,7 +33,7 @@ func TestSteps(t *testing.T) {
 		!slices.Contains(web.Provides, component.ApplicationReady("web")) {
 		t.Errorf("steps = %+v", steps)
 	}
-	if _, destructive := removed.Resources[0].(resource.Destructive); !destructive ||
+	if kinds.TraitsOf(removed.Resources[0].ID()).Risk != resource.RiskPrune ||
 		removed.Application != manifests.RemovedStep || len(removed.Requires[0].Of) != 2 {
 		t.Errorf("last step = %+v", removed)
 	}

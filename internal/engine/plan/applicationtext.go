@@ -9,7 +9,7 @@ import (
 const maxApplicationChanges = 10
 
 // applicationChange writes the change of a manifest or chart, which is one resource for many objects.
-func (t *textWriter) applicationChange(s *StepChange, r ResourceChange) {
+func (t *textWriter) applicationChange(r ResourceChange) {
 	if r.Action == Create {
 		t.printf(green, "    + %s\n", r.Resource)
 	} else {
@@ -21,7 +21,7 @@ func (t *textWriter) applicationChange(s *StepChange, r ResourceChange) {
 		switch {
 		case r.Action == Create && c.What == "present":
 			continue
-		case s.deletes(r.Resource, c):
+		case c.Action == resource.Delete:
 			color = red
 		case t.o.Lines > 0 && shown == maxApplicationChanges:
 			hidden++
@@ -39,22 +39,16 @@ func (t *textWriter) applicationChange(s *StepChange, r ResourceChange) {
 	}
 }
 
-// deletes reports whether a change in an application step deletes an object or a release.
-func (s *StepChange) deletes(id resource.ID, c resource.Change) bool {
-	return s.destroys(id) || c.Old == "present" && c.New == "absent"
-}
-
-// tally returns the numbers of resources that the step creates, changes and removes. For a manifest or chart, each
-// object that is created or deleted counts, and all its other changes count as one.
+// tally returns the numbers of resources that the step creates, changes and removes. Each object that a resource
+// creates or deletes counts, and all its other changes count as one.
 func (s *StepChange) tally() (create, update, remove int) {
 	for _, r := range s.Changes {
 		created, deleted := 0, 0
 		for _, c := range r.Changes {
-			switch {
-			case s.Application == "":
-			case s.deletes(r.Resource, c):
+			switch c.Action {
+			case resource.Delete:
 				deleted++
-			case c.Old == "absent" && c.New == "present":
+			case resource.Create:
 				created++
 			}
 		}

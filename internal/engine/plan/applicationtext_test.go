@@ -12,9 +12,10 @@ func TestManyObjectsAreSummarized(t *testing.T) {
 	r := ResourceChange{Resource: resource.ID{Kind: "manifest", Name: "web"}, Action: Update}
 	for i := range 200 {
 		r.Changes = append(r.Changes,
-			resource.Change{What: fmt.Sprint("ConfigMap c", i), Old: "absent", New: "present"})
+			resource.Change{What: fmt.Sprint("ConfigMap c", i), Old: "absent", New: "present", Action: resource.Create})
 	}
-	r.Changes = append(r.Changes, resource.Change{What: "Service old", Old: "present", New: "absent"})
+	r.Changes = append(r.Changes, resource.Change{What: "Service old", Old: "present", New: "absent",
+		Action: resource.Delete})
 	step := Step{StepID: StepID{"m1", "manifest web"}, Application: "web"}
 	p := &Plan{Hosts: []string{"m1"}, Steps: []StepChange{{Step: step, Changes: []ResourceChange{r}}}}
 	for lines, objects := range map[int]int{12: maxApplicationChanges, 0: 200} {

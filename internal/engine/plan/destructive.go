@@ -5,44 +5,45 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Removes reports whether the step removes or destroys anything.
 func (s *StepChange) Removes() bool {
-	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+	return len(s.deletions()) > 0 || slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
 		return r.Action == Remove || s.destroys(r.Resource)
 	})
 }
 
-// destroys reports whether a change of one of the step's resources cannot be undone.
+// destroys reports whether every change of one of the step's resources is destructive.
 func (s *StepChange) destroys(id resource.ID) bool {
-	return s.Reset || slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
-		_, destructive := r.(resource.Destructive)
-		return destructive && r.ID() == id
-	})
+	return s.Reset || s.Name != CleanUp && kinds.TraitsOf(id).Risk == resource.RiskDestructive
 }
 
 // target identifies a resource regardless of which host applies it. The host is empty for a cluster-wide resource.
 type target struct {
 	host string
 	id   resource.ID
-	// object names a deletion in a manifest or chart, whose resources each stand for many objects.
+	// object names one deletion of a resource that stands for many objects.
 	object string
 }
 
 func (s *StepChange) target(id resource.ID) target {
-	if s.ofCluster(id) {
+	if ofCluster(id) {
 		return target{id: id}
 	}
 	return target{host: s.Host, id: id}
 }
 
-// deletions returns the objects and releases that an application step deletes.
+// deletions returns the API objects and releases that the step prunes.
 func (s *StepChange) deletions() (list []target) {
 	for _, r := range s.Changes {
+		if s.destroys(r.Resource) || kinds.TraitsOf(r.Resource).Scope == resource.ScopeHost {
+			continue
+		}
 		for _, c := range r.Changes {
-			if s.Application != "" && s.deletes(r.Resource, c) {
+			if c.Action == resource.Delete {
 				list = append(list, target{id: r.Resource, object: c.What})
 			}
 		}
@@ -104,16 +105,13 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 	var findings []Finding
 	for i := range later.Steps {
 		s := &later.Steps[i]
-		if s.Application != "" {
-			findings = append(findings, a.unannouncedDeletions(s)...)
-			continue
-		}
+		findings = append(findings, a.unannouncedDeletions(s)...)
 		for _, r := range s.Changes {
 			destructive := s.destroys(r.Resource) || s.Name == CleanUp && a.incomplete[s.Host]
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}
-			findings = append(findings, Finding{Blocks: true,
+			findings = append(findings, Finding{Blocks: true, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
 					s.Host, DisplayName(s.Name), r.Resource),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
@@ -122,7 +120,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 	return findings
 }
 
-// unannouncedDeletions returns a finding that blocks an application if its step deletes more than the user saw.
+// unannouncedDeletions returns a blocking finding if a step deletes more than the user saw.
 func (a Announcement) unannouncedDeletions(s *StepChange) []Finding {
 	var names []string
 	for _, t := range s.deletions() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // Escalation describes what happens if one of a step's probes keeps failing. It has either an action or advice.
@@ -113,12 +114,11 @@ func (s *StepChange) OutagesOf(x resource.Escalation) []Outage {
 	})
 }
 
-// Planned returns the step without those resource.PlannedOnly resources for which the plan shows no change.
+// Planned returns the step without the resources that may restart or prune only if the plan shows a change of them.
 func (s *StepChange) Planned() Step {
 	step := s.Step
 	step.Resources = slices.DeleteFunc(slices.Clone(step.Resources), func(r resource.Resource) bool {
-		_, only := r.(resource.PlannedOnly)
-		return only && !s.changes(r.ID())
+		return kinds.TraitsOf(r.ID()).Risk.PlannedOnly() && !s.changes(r.ID())
 	})
 	return step
 }

@@ -202,7 +202,7 @@ func dangers(p *Plan) []*danger {
 			deleted = append(deleted, t.object)
 		}
 		if len(deleted) > 0 {
-			add(red, "", s.Name+": deletes "+words.Join(deleted, maxNames))
+			add(red, "", DisplayName(s.Name)+": deletes "+words.Join(deleted, maxNames))
 		}
 		for _, e := range s.restarts() {
 			add(yellow, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
@@ -222,7 +222,7 @@ func dangers(p *Plan) []*danger {
 				continue
 			}
 			host := s.Host
-			if s.ofCluster(r.Resource) {
+			if ofCluster(r.Resource) {
 				host = "" // the host only applies the change and is not affected by it
 			}
 			for _, c := range r.Changes {

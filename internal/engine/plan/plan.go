@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // Action is the kind of change made to a resource.
@@ -78,13 +79,8 @@ type StepChange struct {
 // Disturbs reports whether the step stops something that is running.
 func (s *StepChange) Disturbs() bool { return slices.ContainsFunc(s.Changes, ResourceChange.disturbs) }
 
-// ofCluster reports whether one of the step's resources belongs to the cluster rather than to the host.
-func (s *StepChange) ofCluster(id resource.ID) bool {
-	return slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
-		_, is := r.(resource.OfCluster)
-		return is && r.ID() == id
-	})
-}
+// ofCluster reports whether a resource belongs to the cluster rather than to the host that applies it.
+func ofCluster(id resource.ID) bool { return kinds.TraitsOf(id).Scope == resource.ScopeCluster }
 
 // Work reports whether the step has resources to change or a failing probe to wait for.
 func (s *StepChange) Work() bool { return len(s.Changes) > 0 || len(s.Unhealthy) > 0 }
@@ -355,7 +351,7 @@ func (p *Plan) Digest() string {
 	}
 	var all []change
 	for _, s := range p.Steps {
-		c := change{Step: s.StepID, Changes: s.Changes, Restarts: s.restarts()}
+		c := change{Step: s.StepID, Changes: displayed(s.Changes), Restarts: s.restarts()}
 		if len(c.Changes)+len(c.Restarts) == 0 {
 			continue
 		}
@@ -374,4 +370,17 @@ func (p *Plan) Digest() string {
 	}
 	sum := sha256.Sum256(b)
 	return "sha256:" + hex.EncodeToString(sum[:])
+}
+
+// displayed returns the changes without the fields that only classify them, which plans saved by older releases lack.
+func displayed(changes []ResourceChange) []ResourceChange {
+	changes = slices.Clone(changes)
+	for i := range changes {
+		details := slices.Clone(changes[i].Changes)
+		for j := range details {
+			details[j].Action, details[j].Removes = "", nil
+		}
+		changes[i].Changes = details
+	}
+	return changes
 }

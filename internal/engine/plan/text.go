@@ -148,7 +148,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 		}
 		shown[k] = s.Host
 		if s.Application != "" && r.Action != Remove {
-			t.applicationChange(s, r)
+			t.applicationChange(r)
 		} else {
 			t.change(r)
 		}

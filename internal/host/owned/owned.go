@@ -194,7 +194,7 @@ func (l *List) Adopt(found []Found) error {
 	added := false
 	for _, r := range found {
 		i := l.find(r.ID())
-		if _, runs := r.Resource.(resource.Runs); i >= 0 && !runs {
+		if i >= 0 && kinds.TraitsOf(r.ID()).UndoOrder != resource.UndoFirst {
 			continue
 		}
 		encoded, err := resource.Encode(r.Resource)
@@ -313,7 +313,7 @@ func (l *List) Drop(id resource.ID, left []string) error {
 }
 
 // Unwanted returns the recorded resources that are not wanted, in removal order. Resources that run on top of others
-// (resource.Runs) come first, and those that other removals may need (resource.UndoneLast) come last. The rest are in
+// (UndoFirst) come first, and those that other removals may need (UndoLast) come last. The rest are in
 // reverse order of installation, except that a service which ran before Kubewright follows the resources that it reads.
 func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 	l.mu.Lock()
@@ -327,15 +327,13 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 		if wanted[e.ID] {
 			continue
 		}
-		if r, err := kinds.Decode(e.Resource); err == nil {
-			if _, ok := r.(resource.Runs); ok {
-				first = append(first, e.ID)
-				continue
-			}
-			if _, ok := r.(resource.UndoneLast); ok {
-				end = append(append(end, e.ID), after[e.ID]...)
-				continue
-			}
+		switch kinds.TraitsOf(e.ID).UndoOrder {
+		case resource.UndoFirst:
+			first = append(first, e.ID)
+			continue
+		case resource.UndoLast:
+			end = append(append(end, e.ID), after[e.ID]...)
+			continue
 		}
 		if last := l.lastTrigger(e, wanted); last != (resource.ID{}) {
 			after[last] = append(after[last], e.ID)

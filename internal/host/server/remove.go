@@ -68,7 +68,7 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 }
 
 // undo removes a resource that Kubewright installed, and deletes its record. During a reset (all is true), the records
-// of resource.Runs resources are kept until the end: if the reset is interrupted and the host is then repaired, they
+// of UndoFirst resources are kept until the end: if the reset is interrupted and the host is then repaired, they
 // would run again.
 func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	e, err := a.owned.Entry(id)
@@ -121,7 +121,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err := a.owned.Unmark(id); err != nil {
 		return err
 	}
-	if _, runs := r.(resource.Runs); runs && all {
+	if all && kinds.TraitsOf(id).UndoOrder == resource.UndoFirst {
 		return nil
 	}
 	return a.owned.Drop(id, left)
@@ -151,7 +151,7 @@ func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
 			continue
 		}
 		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
-		_, pods := r.(resource.Runs)
+		pods := kinds.TraitsOf(id).UndoOrder == resource.UndoFirst
 		_, unit := r.(resource.Triggered)
 		if file, _ := r.(files.File); pods || unit || file.Disturbs {
 			ids = append(ids, id)

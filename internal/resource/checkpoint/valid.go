@@ -29,9 +29,6 @@ type Valid struct {
 // ID is the same on every host.
 func (Valid) ID() resource.ID { return resource.ID{Kind: "checkpoints", Name: "kubelet"} }
 
-// Destructive implements resource.Destructive.
-func (Valid) Destructive() {}
-
 // Observe records the reason for each stale checkpoint, by path.
 func (v Valid) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	is, err := Read(ctx, env)
@@ -43,7 +40,8 @@ func (Valid) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, file := range slices.Sorted(maps.Keys(o.Values)) {
 		changes = append(changes, resource.Change{What: path.Base(file), Old: "stale", New: "removed",
-			Why: o.Values[file], Disturbs: true})
+			Action: resource.Delete,
+			Why:    o.Values[file], Disturbs: true})
 	}
 	return changes
 }

@@ -64,9 +64,6 @@ func InputsOf(pod corev1.Pod) PodInputs {
 // ID identifies the resource by the Pod's name.
 func (r PodInputs) ID() resource.ID { return resource.ID{Kind: "pod-inputs", Name: r.Name} }
 
-// PlannedOnly marks the restart as one that the plan must show, so that it is subject to the quorum check.
-func (PodInputs) PlannedOnly() {}
-
 // Upstream implements resource.Downstream.
 func (r PodInputs) Upstream() (resource.ID, []resource.ID) { return manifestID(r.Name), r.Writers }
 

@@ -31,9 +31,6 @@ type PodNetwork struct {
 // ID returns the same ID on every host.
 func (PodNetwork) ID() resource.ID { return resource.ID{Kind: "pod-network", Name: "kubelet"} }
 
-// Runs marks the resource to be undone first, together with the Pods, while the binaries for Cleanup still exist.
-func (PodNetwork) Runs() {}
-
 // Observe reports which interfaces already exist. Interfaces that predate Kubewright belong to other software.
 func (n PodNetwork) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()

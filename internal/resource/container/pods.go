@@ -37,9 +37,6 @@ type Pods struct {
 // ID returns the same ID on every host.
 func (Pods) ID() resource.ID { return resource.ID{Kind: "pods", Name: "kubelet"} }
 
-// Runs marks the resource to be undone first.
-func (Pods) Runs() {}
-
 // Observe reports whether containers are already running and what is mounted. The recorded first observation predates
 // Kubewright, so everything in it belongs to other software.
 func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {

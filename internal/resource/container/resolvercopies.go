@@ -26,9 +26,6 @@ type ResolverCopies struct {
 // ID returns the same ID on every host.
 func (ResolverCopies) ID() resource.ID { return resource.ID{Kind: "resolver-copies", Name: "CoreDNS"} }
 
-// PlannedOnly marks the restart as one that the plan must show.
-func (ResolverCopies) PlannedOnly() {}
-
 // stalePods returns the running Pods with a stale copy. It ignores errors, so that a broken runtime does not block the
 // step.
 func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri.PodSandbox {

@@ -37,9 +37,6 @@ func markSpare(env *resource.Env, dir string) error {
 // ID returns the same ID on every host.
 func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
 
-// Destructive implements resource.Destructive.
-func (RootMoved) Destructive() {}
-
 // Observe returns the old root in the value "from" if data has to be moved.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}

@@ -26,9 +26,6 @@ type RuntimeChanged struct {
 // ID returns the same ID on every host.
 func (RuntimeChanged) ID() resource.ID { return resource.ID{Kind: "runtime-change", Name: "kubelet"} }
 
-// Destructive implements resource.Destructive.
-func (RuntimeChanged) Destructive() {}
-
 // Observe returns the runtime in use in the value "runtime".
 func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	var failed error

@@ -43,9 +43,6 @@ func (p StaticPodsGone) ID() resource.ID {
 
 func (p StaticPodsGone) manifest(name string) string { return path.Join(p.Dir, name+".yaml") }
 
-// Destructive implements resource.Destructive.
-func (StaticPodsGone) Destructive() {}
-
 // Observe sets "manifest NAME" for each Pod that has a manifest and "runs NAME" for each Pod that is running. The state
 // is always Present.
 func (p StaticPodsGone) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
@@ -91,9 +88,11 @@ func (p StaticPodsGone) Diff(o resource.Observed) []resource.Change {
 	for _, name := range p.Names {
 		switch {
 		case o.Value("runs "+name) != "":
-			changes = append(changes, resource.Change{What: name, Old: "active", New: "inactive", Disturbs: true})
+			changes = append(changes, resource.Change{What: name, Old: "active", New: "inactive", Disturbs: true,
+				Action: resource.Delete})
 		case o.Value("manifest "+name) != "":
-			changes = append(changes, resource.Change{What: name, Old: "not running", New: "absent"})
+			changes = append(changes, resource.Change{What: name, Old: "not running", New: "absent",
+				Action: resource.Delete})
 		}
 	}
 	return changes

@@ -16,9 +16,6 @@ type NoCAKey struct {
 // ID is named after the CA.
 func (n NoCAKey) ID() resource.ID { return resource.ID{Kind: "no-ca-key", Name: n.Name} }
 
-// Destructive implements resource.Destructive.
-func (NoCAKey) Destructive() {}
-
 // Observe checks whether the key exists.
 func (n NoCAKey) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
@@ -31,7 +28,8 @@ func (NoCAKey) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "key", Old: "present", New: "absent", Why: "only control plane nodes keep CA keys"}}
+	return []resource.Change{{What: "key", Old: "present", New: "absent", Action: resource.Delete,
+		Why: "only control plane nodes keep CA keys"}}
 }
 
 // Apply removes the key.

@@ -33,12 +33,6 @@ func (e Absent) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member-absent", Name: etcdName(e.Client, strings.TrimSpace(e.Name+" "+e.MemberID))}
 }
 
-// OfCluster marks the resource as belonging to the cluster.
-func (e Absent) OfCluster() {}
-
-// Destructive implements resource.Destructive.
-func (Absent) Destructive() {}
-
 // Observe records the member's "id", "name", "peer URLs", "learner" and "leader".
 func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	config, err := etcdCredentials(env, e.Client)
@@ -75,7 +69,7 @@ func (e Absent) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Present {
 		return nil
 	}
-	c := resource.Change{What: "listed", Old: "yes", New: "no"}
+	c := resource.Change{What: "listed", Old: "yes", New: "no", Action: resource.Delete}
 	if o.Value("leader") == resource.YesNo(true) {
 		c.Disturbs, c.Why = true, "it is the leader: leadership is transferred first"
 	}

@@ -14,9 +14,6 @@ import (
 // Disarmed disarms the NOSPACE alarm in the etcd cluster of the host's member. It never disarms any other alarm.
 type Disarmed struct{ Report }
 
-// OfCluster marks the resource as belonging to the cluster.
-func (Disarmed) OfCluster() {}
-
 // ID is named after the alarm.
 func (d Disarmed) ID() resource.ID {
 	return resource.ID{Kind: "etcd-alarm", Name: etcdName(d.Client, etcd.NoSpace)}

@@ -36,9 +36,6 @@ func (e Member) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member", Name: etcdName(e.Client, e.Name)}
 }
 
-// OfCluster marks the resource as belonging to the cluster.
-func (e Member) OfCluster() {}
-
 // Observe finds the member by peer URL, or else by name, and records its "id", "name", "peer URLs" and "learner".
 func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	a, err := etcdServers(e.Servers).loadMembers(ctx, env, e.Client)

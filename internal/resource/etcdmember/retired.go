@@ -38,9 +38,6 @@ type Retired struct {
 // ID is named after the data directory.
 func (r Retired) ID() resource.ID { return resource.ID{Kind: "etcd-data-retired", Name: r.DataDir} }
 
-// Destructive implements resource.Destructive.
-func (Retired) Destructive() {}
-
 // Observe reports Absent while the directory holds data that has not been released.
 func (r Retired) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	protected, err := Protected(env, r.DataDir)

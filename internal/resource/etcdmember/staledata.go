@@ -36,9 +36,6 @@ func ParkedManifest(dir, pod string) string { return path.Join(dir, "."+pod+".ya
 // ID is named after the data directory.
 func (s StaleData) ID() resource.ID { return resource.ID{Kind: "etcd-stale-data", Name: s.DataDir} }
 
-// Destructive implements resource.Destructive.
-func (StaleData) Destructive() {}
-
 func (s StaleData) memberDir() string { return path.Join(s.DataDir, "member") }
 
 // Observe reports whether the data directory holds the "stale" data. The state is always Present.

@@ -46,9 +46,6 @@ func (h HostImage) ID() resource.ID { return resource.ID{Kind: "host-image", Nam
 // Keeps returns the image's directory, so that parent directories created for it are removed with it.
 func (h HostImage) Keeps() []string { return []string{h.Dir()} }
 
-// UndoneLast marks the image to be removed last, because stopping units and removing rules needs its binaries.
-func (HostImage) UndoneLast() {}
-
 // unpacked returns the record of each file's fingerprint at the time it was unpacked, keyed by its name in the image.
 // The record is written last.
 func (h HostImage) unpacked() resource.Record[map[string]string] {

@@ -45,9 +45,9 @@ func (d difference) changes(hide redactor) []resource.Change {
 	case !d.differs():
 		return nil
 	case d.Live == nil:
-		return []resource.Change{{What: d.name(), Old: "absent", New: "present"}}
+		return []resource.Change{{What: d.name(), Old: "absent", New: "present", Action: resource.Create}}
 	case d.Live.GetDeletionTimestamp() != nil:
-		return []resource.Change{{What: d.name(), Old: "being deleted", New: "present"}}
+		return []resource.Change{{What: d.name(), Old: "being deleted", New: "present", Action: resource.Create}}
 	}
 	var changes []resource.Change
 	for _, c := range d.Changes {

@@ -72,7 +72,7 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 			continue
 		}
 		p.changes = append(p.changes, resource.Change{What: o.name(), Old: "present", New: "absent",
-			Why: "no longer in the chart"})
+			Why: "no longer in the chart", Action: resource.Delete})
 		if loss := lossOf(o); loss != "" {
 			p.lost = append(p.lost, loss)
 		}

@@ -38,9 +38,6 @@ type Removed struct {
 // ID is the same for all clusters.
 func (Removed) ID() resource.ID { return resource.ID{Kind: "releases", Name: "removed"} }
 
-// Destructive marks the resource: an uninstall can delete volumes.
-func (Removed) Destructive() {}
-
 // keeps reports whether the cluster file lists a release.
 func (r Removed) keeps(latest revision) bool {
 	namespace, listed := r.Keep[latest.release()]
@@ -95,7 +92,8 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	for _, each := range orphans {
 		name := each.latest.Namespace + "/" + each.latest.release()
 		change := resource.Change{What: "release " + name, Old: kube.OneLine(each.Chart.Metadata.title()),
-			New: string(uninstalled), Why: "no longer in the cluster file"}
+			New: string(uninstalled), Why: "no longer in the cluster file", Action: resource.Delete,
+			Removes: []resource.Subject{{Kind: resource.SubjectChart, Name: each.latest.release()}}}
 		if to := r.Keep[each.latest.release()]; to != "" {
 			change.Why = "its namespace changes, so it is installed anew in " + to
 		}

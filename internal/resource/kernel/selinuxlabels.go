@@ -61,9 +61,6 @@ func (s SELinuxLabels) Apply(ctx context.Context, env *resource.Env, _ resource.
 	return err
 }
 
-// UndoneLast delays Undo until Kubewright's labelling rules are removed.
-func (SELinuxLabels) UndoneLast() {}
-
 // Undo gives the remaining paths the labels that the policy defines without Kubewright's rules.
 func (s SELinuxLabels) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if _, err := env.Files.Stat(selinuxEnforce); errors.Is(err, fs.ErrNotExist) {

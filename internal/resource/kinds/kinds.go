@@ -8,13 +8,7 @@ import (
 	"reflect"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
-	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/container/collected"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/container/docker"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -25,8 +19,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/manifest"
-	"github.com/kubewright/kubewright/internal/resource/mount"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -58,40 +50,6 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 	}
 	return v.Elem().Interface().(T), nil
 }
-
-// The kinds are grouped by subject, with host resources before cluster resources.
-var resourceKinds = kindsOf[resource.Resource](
-	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
-	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
-	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, mount.Required{},
-	systemd.KubeletReconnected{},
-	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
-	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
-	kernel.ProxyARP{}, kernel.SELinuxLabels{}, kernel.FirewalldPolicy{}, kernel.NetworkManagerReloaded{},
-	ospackage.Packages{}, containerd.Images{}, crio.Images{}, docker.Images{}, collected.Images{},
-	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
-	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
-	container.PodRules{}, container.HostPorts{}, container.Relisted{},
-	container.HungPodRestarted{}, container.PodInputs{}, container.ResolverCopies{}, systemd.Inputs{},
-	container.Calico{}, container.CalicoAddresses{},
-	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{}, checkpoint.Readable{},
-	container.RuntimeRestarted{}, container.BackOffEnded{}, containerd.StoreRebuilt{},
-	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
-	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
-	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
-	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{},
-	manifest.Entry{}, manifest.Pruned{}, manifest.Trimmed{}, helm.Release{}, helm.Removed{},
-	addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{}, addon.Removed{},
-	workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
-	kubenode.Node{}, kubenode.Registered{}, kubenode.Absent{}, kubenode.Cordon{}, kubenode.Drain{},
-	kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.PodRangeFile{}, kubenode.Leases{},
-	kubenode.FlannelAddress{}, kubenode.FlannelRoutes{},
-	keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{}, keyrotation.PodTokens{},
-	etcdmember.Retired{}, etcdmember.Follower{},
-	reboot.Request{}, reboot.Command{}, reboot.Reboot{}, kubenode.BackInService{},
-	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
-	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{}, etcdmember.StaleData{},
-)
 
 var probeKinds = kindsOf[resource.Probe](
 	reboot.Booted{}, kubenode.Rejoined{}, helm.Ready{},

@@ -151,7 +151,7 @@ func TestEtcdTravels(t *testing.T) {
 		if got, err := kinds.Decode(e); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
-		if _, ofCluster := r.(resource.OfCluster); !ofCluster {
+		if kinds.TraitsOf(r.ID()).Scope != resource.ScopeCluster {
 			t.Errorf("%s is not marked as belonging to the cluster", r.ID())
 		}
 	}

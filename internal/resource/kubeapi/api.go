@@ -23,9 +23,6 @@ type API struct {
 	New bool `json:"new,omitempty"`
 }
 
-// OfCluster marks the resources that embed API as belonging to the cluster.
-func (API) OfCluster() {}
-
 // KubeconfigPath returns Kubeconfig or its default.
 func (a API) KubeconfigPath() string { return cmp.Or(a.Kubeconfig, "/etc/kubernetes/admin.conf") }
 

@@ -111,7 +111,7 @@ func (k Objects) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, name := range resource.DetailsOf[[]string](o) {
 		changes = append(changes, resource.Change{What: name, Old: "present", New: "absent",
-			Why: "no longer needed"})
+			Why: "no longer needed", Action: resource.Delete})
 	}
 	return changes
 }

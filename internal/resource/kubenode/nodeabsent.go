@@ -42,9 +42,6 @@ const (
 // ID is named after the node.
 func (n Absent) ID() resource.ID { return resource.ID{Kind: "node-absent", Name: n.Name} }
 
-// Destructive implements resource.Destructive.
-func (Absent) Destructive() {}
-
 // Observe records whether the node is "registered" (yes or no), whether its kubelet last reported it as "ready", and
 // how many "pods" and "volumes" remain. The state is Absent if nothing remains. It warns about PersistentVolumes that
 // are tied to the node.
@@ -79,12 +76,13 @@ func (n Absent) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 	if o.Value("registered") == "yes" {
-		return []resource.Change{{What: "registered", Old: "yes", New: "no", Disturbs: true}}
+		return []resource.Change{{What: "registered", Old: "yes", New: "no", Disturbs: true, Action: resource.Delete}}
 	}
 	var changes []resource.Change
 	for _, name := range []string{"pods", "volumes"} {
 		if left := o.Value(name); left != "0" {
-			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: left, New: "none"})
+			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: left, New: "none",
+				Action: resource.Delete})
 		}
 	}
 	return changes

@@ -108,7 +108,7 @@ func (e Entry) WhyNot(context.Context, *resource.Env) string {
 }
 
 func creation(r kube.Ref, why string) resource.Change {
-	return resource.Change{What: describe(r), Old: "absent", New: "present", Why: why}
+	return resource.Change{What: describe(r), Old: "absent", New: "present", Why: why, Action: resource.Create}
 }
 
 // recordChange describes an update of an entry's record that changes no object.

@@ -23,21 +23,16 @@ type Pruned struct {
 // ID is named after the entry.
 func (p Pruned) ID() resource.ID { return resource.ID{Kind: "obsolete-objects", Name: p.name()} }
 
-// Destructive marks the deletions as irreversible.
-func (Pruned) Destructive() {}
-
-// PlannedOnly keeps a step that runs for other changes from deleting objects.
-func (Pruned) PlannedOnly() {}
-
 // Observe records the deletions as a list of changes.
 func (p Pruned) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	records, err := p.observe(ctx, env)
 	var changes []resource.Change
 	for _, o := range obsolete(records) {
 		changes = append(changes, resource.Change{What: describe(kube.RefOf(o.live)), Old: "present", New: "deleted",
-			Why: "manifest " + o.entry + " no longer lists it", Disturbs: true})
+			Why: "manifest " + o.entry + " no longer lists it", Disturbs: true, Action: resource.Delete})
 		if p.Entry == "" {
 			changes[len(changes)-1].Why = "manifest " + o.entry + " is no longer in the cluster file"
+			changes[len(changes)-1].Removes = []resource.Subject{{Kind: resource.SubjectManifest, Name: o.entry}}
 		}
 	}
 	return resource.Observed{State: resource.Present}.WithDetails(changes), err

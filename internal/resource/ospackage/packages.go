@@ -103,6 +103,10 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 	add := func(what, from, to, why string) {
 		changes = append(changes, resource.Change{What: what, Old: from, New: to, Why: why})
 	}
+	remove := func(what, from, why string) {
+		changes = append(changes,
+			resource.Change{What: what, Old: from, New: "removed", Why: why, Action: resource.Delete})
+	}
 	for _, name := range slices.Sorted(slices.Values(p.Names)) {
 		if o.Value(name) == "" {
 			add(name, "absent", "installed", "")
@@ -110,9 +114,9 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutPrefix(key, replacedPrefix); ok {
-			add(name, "installed", "removed", o.Value(key)+" replaces it")
+			remove(name, "installed", o.Value(key)+" replaces it")
 		} else if name, ok := strings.CutPrefix(key, unwantedPrefix); ok {
-			add(name, o.Value(key), "removed", "no longer needed")
+			remove(name, o.Value(key), "no longer needed")
 		} else if name, ok := strings.CutPrefix(key, reinstallPrefix); ok {
 			add(name, "removed", "installed", o.Value(key)+" is removed")
 		}

@@ -22,9 +22,6 @@ type Inputs struct {
 // ID identifies the resource by the unit's name.
 func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name: r.Unit} }
 
-// PlannedOnly marks the restart as one that the plan must show.
-func (Inputs) PlannedOnly() {}
-
 // Upstream implements resource.Downstream.
 func (r Inputs) Upstream() (resource.ID, []resource.ID) { return Unit{Name: r.Unit}.ID(), r.Writers }
 

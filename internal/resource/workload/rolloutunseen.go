@@ -24,9 +24,6 @@ func (r RolloutUnseen) ID() resource.ID {
 	return resource.ID{Kind: "rollout-unseen", Name: r.Of.ref().String()}
 }
 
-// OfCluster marks the resource as belonging to the cluster.
-func (r RolloutUnseen) OfCluster() {}
-
 // Observe reads the workload's observedGeneration. A missing workload needs no change.
 func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := r.Of.API.Open(ctx, env)

@@ -29,9 +29,6 @@ const startTime = time.Minute
 // ID returns the same ID on every host.
 func (StoreRebuilt) ID() resource.ID { return resource.ID{Kind: "runtime-store", Name: "containerd"} }
 
-// Destructive implements resource.Destructive.
-func (StoreRebuilt) Destructive() {}
-
 // Observe records a facts.RuntimeStore. It looks for the evidence again, whatever the plan says.
 func (r StoreRebuilt) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s := InspectStore(ctx, env, r.Images.root())

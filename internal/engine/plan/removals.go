@@ -1,0 +1,31 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Removals returns the hosts, charts, manifests, add-ons and CustomResourceDefinitions that the plan removes, sorted
+// and without duplicates.
+func (p *Plan) Removals() []resource.Subject {
+	var all []resource.Subject
+	// A departing host counts even if its steps show no change yet, because a later round may run them.
+	for _, s := range p.Graph {
+		if s.Leaves != "" || s.Reset {
+			all = append(all, resource.Subject{Kind: resource.SubjectHost, Name: cmp.Or(s.Leaves, s.Host)})
+		}
+	}
+	for i := range p.Steps {
+		for _, r := range p.Steps[i].Changes {
+			for _, c := range r.Changes {
+				all = append(all, c.Removes...)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b resource.Subject) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+	return slices.Compact(all)
+}

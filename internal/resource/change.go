@@ -1,0 +1,75 @@
+package resource
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Change describes one difference between the actual and the desired state.
+type Change struct {
+	// What is the property that changes: "content", "mode", "state". It is "present" if the whole resource is created
+	// or removed.
+	What string `json:"what"`
+	Old  string `json:"old,omitempty"`
+	New  string `json:"new,omitempty"`
+	// Lines is a unified diff of a text: " same", "-old", "+new", "@@ … @@".
+	Lines []string `json:"lines,omitempty"`
+	// Why gives the reason if it is not obvious: "because /etc/containerd/config.toml changes".
+	Why string `json:"why,omitempty"`
+	// Disturbs is set if the change briefly disrupts something that is running.
+	Disturbs bool `json:"disturbs,omitempty"`
+	// Action tells whether What is created or deleted. It is empty for any other change. Old and New are only displayed.
+	Action Action `json:"action,omitempty"`
+	// Removes lists the parts of the cluster whose removal causes the change, or that are lost with it.
+	Removes []Subject `json:"removes,omitempty"`
+	// Inert is set if the change does not require restarting the resource's consumers.
+	Inert bool `json:"-"`
+}
+
+// Triggers reports whether the changes require restarting the resource's consumers.
+func Triggers(changes []Change) bool {
+	return slices.ContainsFunc(changes, func(c Change) bool { return !c.Inert })
+}
+
+func (c Change) String() string {
+	var s strings.Builder
+	s.WriteString(c.What)
+	if c.Old != "" || c.New != "" {
+		fmt.Fprintf(&s, ": %s → %s", cmp.Or(c.Old, "none"), cmp.Or(c.New, "none"))
+	}
+	if c.Why != "" {
+		fmt.Fprintf(&s, " (%s)", c.Why)
+	}
+	return s.String()
+}
+
+// Action classifies a Change.
+type Action string
+
+// The actions. A resource that is observed as Absent counts as created even if none of its changes has an action.
+const (
+	Create Action = "create"
+	Delete Action = "delete"
+)
+
+// Subject is a part of a cluster that users add and remove as a whole.
+type Subject struct {
+	Kind SubjectKind `json:"kind"`
+	Name string      `json:"name"`
+}
+
+func (s Subject) String() string { return string(s.Kind) + " " + s.Name }
+
+// SubjectKind is the type of a Subject.
+type SubjectKind string
+
+// The kinds of subjects.
+const (
+	SubjectHost     SubjectKind = "host"
+	SubjectChart    SubjectKind = "chart"
+	SubjectManifest SubjectKind = "manifest"
+	SubjectAddon    SubjectKind = "add-on"
+	SubjectCRD      SubjectKind = "CustomResourceDefinition"
+)

@@ -1,0 +1,156 @@
+package kinds
+
+import (
+	"fmt"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/collected"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/container/docker"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/mount"
+	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+var resourceKinds, resourceTraits = register(
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoFirst},
+		[]resource.Resource{
+			container.Pods{}, container.PodNetwork{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoInReverse},
+		[]resource.Resource{
+			files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.Identity{}, files.Program{},
+			files.OwnProgram{},
+			systemd.Unit{},
+			kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{},
+			kernel.Hostname{}, kernel.SELinux{}, kernel.FirewallPorts{}, kernel.Forwarding{},
+			kernel.FirewalldPolicy{},
+			ospackage.Packages{},
+			containerd.Images{},
+			docker.Images{},
+			collected.Images{},
+			container.Calico{},
+			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
+			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletCertificate{},
+			credential.KeyRecord{},
+			kubenode.PodRangeFile{},
+			etcdmember.BackupFetched{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast},
+		[]resource.Resource{
+			files.HostImage{},      // stopping units and removing rules needs its binaries
+			kernel.SELinuxLabels{}, // Kubewright's labelling rules must be removed first
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			files.SetAside{}, files.Noticed{}, files.Required{},
+			systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, systemd.KubeletReconnected{},
+			mount.Required{},
+			kernel.LoopbackAddress{}, kernel.NftablesTables{}, kernel.ProxyARP{}, kernel.NetworkManagerReloaded{},
+			crio.Images{},
+			container.PodRestart{}, container.HostsCopies{}, container.StaticPodStarted{}, container.ManifestCopies{},
+			container.PodRules{}, container.HostPorts{}, container.Relisted{}, container.HungPodRestarted{},
+			container.CalicoAddresses{}, container.ImagesCopied{}, container.RuntimeRestarted{},
+			container.BackOffEnded{},
+			checkpoint.Readable{},
+			credential.KubeletJoined{},
+			kubenode.Registered{}, kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.Leases{},
+			kubenode.FlannelAddress{}, kubenode.FlannelRoutes{},
+			keyrotation.PodTokens{},
+			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
+			reboot.Request{}, reboot.Reboot{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			container.PodInputs{}, container.ResolverCopies{},
+			systemd.Inputs{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			container.StaticPodsGone{}, container.RootMoved{}, container.RuntimeChanged{},
+			checkpoint.Valid{},
+			containerd.StoreRebuilt{},
+			credential.NoCAKey{},
+			etcdmember.Retired{}, etcdmember.StaleData{},
+			reboot.Command{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			kubeapi.Object{}, kubeapi.BootstrapToken{},
+			manifest.Entry{}, manifest.Trimmed{},
+			addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{},
+			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
+			kubenode.Node{}, kubenode.Cordon{}, kubenode.Drain{}, kubenode.BackInService{},
+			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
+			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Disarmed{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskPrune, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			kubeapi.Objects{},
+			manifest.Pruned{},
+			helm.Release{}, helm.Removed{},
+			addon.Removed{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
+		[]resource.Resource{
+			kubenode.Absent{},
+			etcdmember.Absent{},
+		},
+	},
+)
+
+// group lists kinds of resources that have the same traits.
+type group struct {
+	traits  resource.Traits
+	members []resource.Resource
+}
+
+// register returns the type and the traits of each kind. It panics if a trait is not stated.
+func register(groups ...group) (kinds[resource.Resource], map[string]resource.Traits) {
+	var all []resource.Resource
+	traits := map[string]resource.Traits{}
+	for _, g := range groups {
+		for _, r := range g.members {
+			if !g.traits.Valid() {
+				panic(fmt.Sprintf("%T is registered with incomplete traits: %+v", r, g.traits))
+			}
+			all, traits[r.ID().Kind] = append(all, r), g.traits
+		}
+	}
+	return kindsOf(all...), traits
+}
+
+// TraitsOf returns the traits of a resource. They are zero for an unregistered kind, which no agent can apply.
+func TraitsOf(id resource.ID) resource.Traits { return resourceTraits[id.Kind] }
