@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // runParts runs tests on one cluster, and reports whether all passed. Unlike inSequence, it continues after a failure.
@@ -22,7 +23,7 @@ func (o operator) runParts(t *testing.T, parts ...part) bool {
 		passed = t.Run(p.name, func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
-					t.Logf("the state of the cluster:\n%s", o.try(t, "m1", describeApplications).Stdout)
+					testlog.Printf(t, "the state of the cluster:\n%s", o.try(t, "m1", describeApplications).Stdout)
 				}
 			}()
 			p.run(t)

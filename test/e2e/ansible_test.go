@@ -36,6 +36,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // BenchmarkAgainstAnsible prepares five hosts with Kubewright and with an equivalent playbook (testdata/ansible), and
@@ -83,7 +84,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 			case round == 0 && i == 0:
 				playbook.takeFiles(b)
 			case round == 0:
-				b.Logf("Kubewright's plan after the playbook:\n%s", o.remains(b))
+				testlog.Printf(b, "Kubewright's plan after the playbook:\n%s", o.remains(b))
 			}
 		}
 		for m, kubewright := range outcomes[0] {
@@ -151,7 +152,7 @@ func (o operator) cost(b *testing.B, cmd *exec.Cmd) cost {
 	c.operator = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	c.machines = o.machinesCPU(b) - inside
 	c.others = max(0, busyCPU(b)-all-c.operator-c.machines)
-	b.Logf("%-17s %6.2fs, others %.2fs", filepath.Base(cmd.Path), c.wall.Seconds(), c.others.Seconds())
+	testlog.Printf(b, "%-17s %6.2fs, others %.2fs", filepath.Base(cmd.Path), c.wall.Seconds(), c.others.Seconds())
 	return c
 }
 

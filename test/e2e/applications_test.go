@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // applications is a one-node cluster. Each test lists only its own manifests and charts, in its own namespace.
@@ -150,7 +152,7 @@ func (a applications) changeManifests(t *testing.T) {
 	a.writeFile(t, "seed.yaml", settingsObject("seed", "second"))
 	a.kube(t, `-n shop patch configmap/drifts configmap/seed --type merge -p '{"data":{"value":"manual"}}'`)
 	preview := a.must(t, "plan", "--full", "-o", "shop.plan")
-	t.Log("\n" + preview)
+	testlog.Print(t, "\n"+preview)
 	mentions(t, preview, "shop/first", "size", "small", "large", "shop/login", "shop/drifts", "manual", "shop/leaves")
 	if strings.Contains(preview, "shop/seed") {
 		t.Error("the plan changes an object that is created once")
@@ -195,7 +197,7 @@ func (a applications) breakManifests(t *testing.T) {
 	a.declare(t, working+"- {name: refused, path: refused.yaml, timeout: 30s}")
 	a.kube(t, "-n kube-system delete deployment coredns --wait=false")
 	r := a.run(t, "apply", "--yes")
-	t.Log("\n" + r.stdout + r.stderr)
+	testlog.Print(t, "\n"+r.stdout+r.stderr)
 	if r.code != 1 {
 		t.Errorf("apply exits with %d, want 1", r.code)
 	}

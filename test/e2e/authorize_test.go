@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestAuthorize installs a key using a password, with the SSH method "password" on m1 and "keyboard-interactive" on m2.
@@ -20,7 +21,7 @@ func TestAuthorize(t *testing.T) {
 	expect := func(code int, want string, args ...string) {
 		t.Helper()
 		o := run(t, "env", h.command(append([]string{kubewright}, args...)...)...)
-		t.Logf("%q\n%s%s", args, o.stderr, o.stdout)
+		testlog.Printf(t, "%q\n%s%s", args, o.stderr, o.stdout)
 		if o.code != code || !strings.Contains(o.stdout+o.stderr, want) {
 			t.Errorf("exit code %d; expected %d and %q", o.code, code, want)
 		}
@@ -66,7 +67,7 @@ func TestAuthorize(t *testing.T) {
 	h.on(t, "m2", "rm "+keys)
 	o := runWith(t, "typo\nops\n", "env", h.command("TERM=xterm", "script", "-qec",
 		"stty cols 120 rows 40; "+kubewright+" authorize", "/dev/null")...)
-	t.Logf("%q", o.stdout)
+	testlog.Printf(t, "%q", o.stdout)
 	if o.code != 0 || strings.Count(o.stdout, "Password for") != 2 || strings.Count(o.stdout, "installed key") != 2 {
 		t.Errorf("on a terminal: exit code %d", o.code)
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // s3 starts an S3-compatible store with the bucket "backups" on a machine. It returns the cluster file entry for the
@@ -299,7 +300,7 @@ func TestBackups(t *testing.T) {
 		"m1 ("+o.address(t, "m1")+") was a control plane or etcd host") {
 		t.Errorf("restore does not mention the former control plane nodes:\n%s", said)
 	}
-	t.Logf("restore from the store onto fresh machines: API ready after %.0f s, complete after %.0f s",
+	testlog.Printf(t, "restore from the store onto fresh machines: API ready after %.0f s, complete after %.0f s",
 		(<-ready).Seconds(), time.Since(start).Seconds())
 	if there := w.waitForSync(t, "shop"); !slices.Contains(there, "shop/before") ||
 		!slices.Contains(there, "shop/changed") || slices.Contains(there, "shop/after") {
@@ -378,7 +379,7 @@ func (r restored) restoreWithKills(t *testing.T) {
 		if ended.code != 0 {
 			t.Fatalf("after %d kills, restore exits with %d:\n%s", kills, ended.code, ended.stderr)
 		}
-		t.Logf("it was killed %d times", kills)
+		testlog.Printf(t, "it was killed %d times", kills)
 		break
 	}
 	r.checkRestored(t)
@@ -399,7 +400,7 @@ func (r restored) restoreOntoOtherHosts(t *testing.T) {
 		r.write(t, filepath.Join(r.dir, "cluster.yaml"), r.fileWith(t, c.roles)+c.more)
 		start := time.Now()
 		r.must(t, "restore", r.saved, "--yes", "--cluster", "e2e", "--force") // most of the hosts are removed
-		t.Logf("%s: %.0f s", c.what, time.Since(start).Seconds())
+		testlog.Printf(t, "%s: %.0f s", c.what, time.Since(start).Seconds())
 		r.checkRestored(t)
 	}
 }

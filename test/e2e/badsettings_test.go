@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // badSetting is a setting that makes a program exit at startup, or soon after.
@@ -72,7 +74,7 @@ func TestBadSettings(t *testing.T) {
 				!strings.Contains(r.lastError(), "recover-config --last-healthy") {
 				t.Errorf("apply exits with %d and says:\n%s", r.code, r.lastError())
 			}
-			t.Logf("%s", r.lastError())
+			testlog.Printf(t, "%s", r.lastError())
 			hit := o.hitBy(t, bad)
 			well := "m1"
 			if slices.Contains(hit, well) {

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // brokenVersion is the version of a bundle whose API server does not start, because its image lacks the binary.
@@ -105,7 +106,7 @@ func TestBrokenBundle(t *testing.T) {
 	for _, what := range []string{"apply", "apply again"} {
 		r := o.run(t, "apply", "--yes", "--store", store)
 		said := r.stdout + r.stderr
-		t.Logf("%s says:\n%s", what, said)
+		testlog.Printf(t, "%s says:\n%s", what, said)
 		if r.code == 0 || !strings.Contains(said, "kube-apiserver") {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
@@ -122,7 +123,7 @@ func TestBrokenBundle(t *testing.T) {
 	o.setVersion(t, brokenVersion, good)
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
-	t.Logf("API: %s", writer.end())
+	testlog.Printf(t, "API: %s", writer.end())
 	writer.stop()
 	if lost := writer.missing(t); len(lost) > 0 {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,

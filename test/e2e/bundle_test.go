@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // bundles returns the bundles in the default store, newest first. The tests in this file use those bundles, which "make
@@ -63,7 +64,7 @@ func store(t testing.TB) string {
 // TestBundles inspects the bundles with the commands that a user would run.
 func TestBundles(t *testing.T) {
 	list := must(t, kubewright, "bundle", "list")
-	t.Log("\n" + list)
+	testlog.Print(t, "\n"+list)
 	if v := must(t, kubewright, "bundle", "verify"); !strings.Contains(v, " 0 missing or damaged") {
 		t.Errorf("verify: %s", v)
 	}
@@ -249,7 +250,7 @@ func TestExportedBundle(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "bundle.tar.zst")
 	v := versions(t)[0]
-	t.Log(must(t, kubewright, "bundle", "export", v, "--file", file))
+	testlog.Print(t, must(t, kubewright, "bundle", "export", v, "--file", file))
 	to := filepath.Join(dir, "store")
 	if o := run(t, "sh", "-c", `head -c 100000000 "$1" | "$2" bundle import - --store "$3"`, "sh", file, kubewright,
 		to); o.code != 1 || !strings.Contains(o.stderr, "corrupt or truncated") {
@@ -260,7 +261,7 @@ func TestExportedBundle(t *testing.T) {
 		!strings.Contains(o.stderr, "does not contain a bundle") {
 		t.Errorf("a partly imported bundle is shown: %+v", o)
 	}
-	t.Log(must(t, kubewright, "bundle", "import", file, "--store", to))
+	testlog.Print(t, must(t, kubewright, "bundle", "import", file, "--store", to))
 	if got := must(t, kubewright, "bundle", "verify", "--store", to); !strings.Contains(got, "1 bundle, ") {
 		t.Errorf("after the import: %s", got)
 	}
@@ -401,5 +402,5 @@ func TestKilledBundle(t *testing.T) {
 	if killed < 10 {
 		t.Errorf("only %d commands were killed; the others finished first", killed)
 	}
-	t.Logf("%d commands were killed", killed)
+	testlog.Printf(t, "%d commands were killed", killed)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // castWebhook holds the manifests of the cast except its clients. Its format arguments are the webhook's certificate,
@@ -164,7 +165,7 @@ func (c *cast) failures(t testing.TB) map[string][]string {
 	}); err != nil {
 		t.Error(err)
 	}
-	t.Logf("requests of the cast: %v", c.made)
+	testlog.Printf(t, "requests of the cast: %v", c.made)
 	failed := c.failed
 	c.made, c.failed = map[string]int{}, map[string][]string{}
 	return failed

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestChaos injects one fault after another into a cluster of three control plane nodes and two workers, for the
@@ -33,7 +34,7 @@ func TestChaos(t *testing.T) {
 		writer.begin()
 		var said string
 		said, well = o.inject(t, next)
-		t.Logf("history: %5.0f s: %s; API: %s", at.Seconds(), said, writer.end())
+		testlog.Printf(t, "history: %5.0f s: %s; API: %s", at.Seconds(), said, writer.end())
 	}
 	o.must(t, "apply", "--yes")
 	o.ready(t)
@@ -42,7 +43,8 @@ func TestChaos(t *testing.T) {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
 			strings.Join(lost, " "))
 	}
-	t.Logf("%d faults in %.0f s; %d writes were acknowledged", turns, time.Since(start).Seconds(), writer.acknowledged)
+	testlog.Printf(t, "%d faults in %.0f s; %d writes were acknowledged", turns, time.Since(start).Seconds(),
+		writer.acknowledged)
 }
 
 // fault is a failure that can be injected on one machine.

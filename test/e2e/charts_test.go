@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // releases is the argument of "kubectl get" that prints the state of each revision of the releases in a namespace.
@@ -50,7 +52,7 @@ func (a applications) usePublicChart(t *testing.T) {
 	a.declare(t, entry(fmt.Sprintf("chart: %q, version: 99.0.0, values: {commonLabels: {tier: upgraded}}",
 		upstream.publishInRegistry(t, dir, "metrics-server", "99.0.0"))))
 	printed := a.converge(t)
-	t.Log("\n" + printed)
+	testlog.Print(t, "\n"+printed)
 	mentions(t, printed, "99.0.0")
 	a.shows(t, "-n metrics "+releases, "superseded deployed")
 	a.shows(t, "-n metrics deployments -l tier=upgraded,helm.sh/chart=metrics-server-99.0.0 -o name",
@@ -95,7 +97,7 @@ func (a applications) killDuringHook(t *testing.T) {
 	a.shows(t, "-n greeter configmap/greeter -o jsonpath={.data.greeting}", "hello")
 
 	a.kube(t, "-n greeter create configmap proceed")
-	t.Log("\n" + a.converge(t))
+	testlog.Print(t, "\n"+a.converge(t))
 	a.shows(t, "-n greeter configmap/greeter -o jsonpath={.data.greeting}", "welcome")
 	a.shows(t, "-n greeter "+releases, "superseded failed deployed")
 	a.shows(t, identities, before)

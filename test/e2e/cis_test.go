@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // cisPage holds the CIS benchmark results and settings that docs/concepts/security.md documents.
@@ -91,7 +93,7 @@ func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 				}
 			}
 		}
-		t.Logf("%s, hardened %t: %v", machine, hardened, count)
+		testlog.Printf(t, "%s, hardened %t: %v", machine, hardened, count)
 	}
 	for id := range page.excused {
 		if !seen[id] {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // operator simulates a user, with a cluster file and a separate home directory, who manages a fixture's machines.
@@ -109,7 +110,7 @@ func (o operator) run(t testing.TB, args ...string) output {
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
 		t.Fatal(err)
 	}
-	t.Logf("%5.1fs  kubewright %s: exit code %d", time.Since(start).Seconds(), strings.Join(args, " "),
+	testlog.Printf(t, "%5.1fs  kubewright %s: exit code %d", time.Since(start).Seconds(), strings.Join(args, " "),
 		cmd.ProcessState.ExitCode())
 	if cmd.ProcessState.Success() {
 		o.ran.add(args...)

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // lookUp queries the name server at $dns over TCP for the kubernetes Service. The query is a length, a header and a
@@ -60,7 +61,7 @@ func BenchmarkCluster(b *testing.B) {
 		r, d := o.built(b)
 		ready, done = append(ready, r), append(done, d)
 		b.StopTimer()
-		b.Log(o.must(b, "runs", "show"))
+		testlog.Print(b, o.must(b, "runs", "show"))
 		start := time.Now()
 		o.must(b, "plan")
 		plan = append(plan, time.Since(start))
@@ -102,7 +103,7 @@ func BenchmarkOneHost(b *testing.B) {
 			b.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
 		}
 		done = append(done, time.Since(start))
-		b.Log(o.must(b, "runs", "show"))
+		testlog.Print(b, o.must(b, "runs", "show"))
 	}
 	reportMedians(b, map[string][]time.Duration{"answers": answers, "done": done})
 }

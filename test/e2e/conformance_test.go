@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 var conformanceOnly = flag.String("conformance-cases", "",
@@ -33,14 +35,14 @@ func TestConformance(t *testing.T) {
 	passed := 0
 	for _, c := range o.runConformance(t) {
 		if c.State == "passed" {
-			t.Logf("%5.1fs  passed: %s", c.RunTime.Seconds(), c.name())
+			testlog.Printf(t, "%5.1fs  passed: %s", c.RunTime.Seconds(), c.name())
 			passed++
 		} else {
 			t.Errorf("%5.1fs  %s: %s\n%s\n%s", c.RunTime.Seconds(), strings.ToUpper(c.State), c.name(),
 				c.Failure.Message, c.CapturedGinkgoWriterOutput)
 		}
 	}
-	t.Logf("%d of %d cases passed", passed, suite.cases)
+	testlog.Printf(t, "%d of %d cases passed", passed, suite.cases)
 	if passed == 0 || *conformanceOnly == "" && passed != suite.cases {
 		t.Error("not all cases passed")
 	}
@@ -108,7 +110,7 @@ func (o operator) runConformance(t *testing.T) []conformanceResult {
 		conformanceAtOnce, "(?:"+strings.ReplaceAll(*conformanceOnly, "'", `\x27`)+")")
 	ended, err := o.Run(t.Context(), "m1", command)
 	noError(t, err)
-	t.Logf("%5.1fs  the suite exited with code %d", time.Since(start).Seconds(), ended.ExitCode)
+	testlog.Printf(t, "%5.1fs  the suite exited with code %d", time.Since(start).Seconds(), ended.ExitCode)
 
 	var reports []struct{ SpecReports []conformanceResult }
 	report := o.try(t, "m1", "cat /root/suite/report.json").Stdout

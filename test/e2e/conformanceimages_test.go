@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // conformanceImage describes a replacement for an image in registry.k8s.io/e2e-test-images.
@@ -66,7 +68,7 @@ func serveConformanceImages(t *testing.T, address string, suite conformanceSuite
 			mirror.publishImage(t, "etcd", path)
 		}
 	}
-	t.Logf("%5.1fs  publishing the images", time.Since(start).Seconds())
+	testlog.Printf(t, "%5.1fs  publishing the images", time.Since(start).Seconds())
 	return mirror.URL
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestControlLoops breaks Kubernetes through its API, mostly while all processes keep running. Each time, status must
@@ -64,7 +65,7 @@ func (o operator) statusUntil(t *testing.T, what string, holds func(status.Statu
 	}); err != nil {
 		t.Fatal(err)
 	}
-	t.Log(printed)
+	testlog.Print(t, printed)
 	return s
 }
 

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestFirstReference builds the cluster in docs/examples/large.yaml with one machine per host range: m1 is the control
@@ -75,7 +77,7 @@ func TestFirstReference(t *testing.T) {
 		o.kube(t, "wait pod -A --all --for=condition=Ready --timeout=2m")
 		o.planEmpty(t)
 		status := o.must(t, "status")
-		t.Log(status)
+		testlog.Print(t, status)
 		mentions(t, status, " is healthy")
 	})
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // dayOne is the cluster of the tutorial: cp1 is machine m1, and worker1 to worker3 are m2 to m4.
@@ -86,7 +87,7 @@ func (d dayOne) follow(t *testing.T, s tutorialSection) {
 			t.Error(err)
 			continue
 		}
-		t.Logf("%5.1fs  $ %s\n%s", time.Since(start).Seconds(), c.line, lastLines(r.stdout, 40))
+		testlog.Printf(t, "%5.1fs  $ %s\n%s", time.Since(start).Seconds(), c.line, lastLines(r.stdout, 40))
 		mentions(t, r.stdout+r.stderr, c.prints...)
 	}
 }
@@ -206,7 +207,8 @@ func (d dayOne) losePower(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	} else {
-		t.Logf("FAILOVER: after %s lost power, the page was back in %.1fs; the last request failed at %.1fs", node,
+		testlog.Printf(t, "FAILOVER: after %s lost power, the page was back in %.1fs; the last request failed at %.1fs",
+			node,
 			first.Seconds(), lastFailure.Seconds())
 	}
 

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 var releaseTargets = flag.String("release-targets", "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64",
@@ -52,7 +54,7 @@ func TestMakeRelease(t *testing.T) {
 	must(t, "sh", "-ec", `umask 077; chmod -R go= "$0"; TZ=Asia/Tokyo GOAMD64=v2 make -C "$0" release "$1"`, second,
 		targets)
 	sums := must(t, "cat", first+"/dist/SHA256SUMS")
-	t.Log("\n" + sums)
+	testlog.Print(t, "\n"+sums)
 	if again := must(t, "cat", second+"/dist/SHA256SUMS"); again != sums {
 		t.Errorf("the second release differs:\n%s", again)
 	}

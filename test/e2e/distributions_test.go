@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // virtualIP returns an unused address in the network of the test machines.
@@ -56,7 +57,7 @@ func TestDistributions(t *testing.T) {
 	cluster(50)
 	start := time.Now()
 	o.must(t, "apply", "--yes")
-	t.Logf("up in %.0f s:\n%s", time.Since(start).Seconds(), o.kube(t, "get nodes -o wide"))
+	testlog.Printf(t, "up in %.0f s:\n%s", time.Since(start).Seconds(), o.kube(t, "get nodes -o wide"))
 	o.ready(t)
 	for m, was := range had {
 		if o.on(t, m, packages) != was {
@@ -159,7 +160,7 @@ func TestPackagesBecomeImages(t *testing.T) {
 	writer := o.writesTo(t, "m4", "api.e2e.internal:6443")
 	o.staged(t)
 	writer.more(t, 6)
-	t.Logf("API: %s", writer.end())
+	testlog.Printf(t, "API: %s", writer.end())
 	writer.stop()
 	// A request that is in flight when a load balancer restarts is lost, and there are two load balancers.
 	if _, failed := writer.counts(); failed > 2 || len(writer.missing(t)) > 0 {

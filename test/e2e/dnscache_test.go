@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 const (
@@ -82,7 +84,7 @@ func (o operator) checkLookups(t *testing.T, when string) {
 	for library := range libraries {
 		for _, args := range []string{"kubernetes.default 1000", "db.site.test. 10"} {
 			r := o.try(t, "m1", kubectl+"exec client -- /srv/"+library+" "+args)
-			t.Logf("%s, %s: %s", when, library, r.Stdout)
+			testlog.Printf(t, "%s, %s: %s", when, library, r.Stdout)
 			if r.ExitCode != 0 {
 				t.Errorf("%s: %s failed to look up %s: %s", when, library, args, r.Stderr)
 			}
@@ -115,7 +117,7 @@ func (o operator) checkLookupsDuring(t *testing.T, when string, change func()) {
 		last := "logs --tail=1 " + library
 		o.eventually(t, "another report", kubectl+last+" | grep -vxF '"+o.kube(t, last)+"'", "lookups")
 		said := o.kube(t, last)
-		t.Logf("%s, %s: %s", when, library, said)
+		testlog.Printf(t, "%s, %s: %s", when, library, said)
 		if !strings.Contains(said, " 0 failed") {
 			t.Errorf("%s, lookups of %s failed or were slow", when, library)
 		}

@@ -1,5 +1,5 @@
 // Package e2e tests user workflows with the real program on local machines. It needs root and the Debian packages that
-// `make test` installs. See docs/development/writing-tests.md.
+// `make test-e2e` installs. See docs/development/writing-tests.md.
 package e2e
 
 import (
@@ -18,12 +18,15 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 var (
 	keep  = flag.Bool("keep", false, "keep the machines of a failed test, and print how to reach them")
 	vmAll = flag.Bool("vm-all", false,
 		"in the virtual machine, run every test whose result could differ there, with the usual number of machines")
+
+	journals = flag.String("journals", "../../bin/journals", "directory for the journals of a failed test's machines")
 
 	chaos = flag.Duration("chaos", 10*time.Minute, "how long TestChaos injects faults")
 	seed  = flag.Uint64("seed", 0, "repeat the faults and kills of an earlier run; 0 picks a new seed")
@@ -34,31 +37,33 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	code, err := testMain(m)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
+	if os.Getenv(supervisedEnv) != "" {
+		kubewright = os.Getenv("KUBEWRIGHT")
+		os.Exit(m.Run())
 	}
-	os.Exit(code)
+	if err := buildAndSupervise(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 }
 
-func testMain(m *testing.M) (int, error) {
+func buildAndSupervise() error {
 	if os.Geteuid() != 0 {
-		return 1, errors.New("the end-to-end tests create machines and need root: sudo make test")
+		return errors.New("the end-to-end tests create machines and need root: sudo make test-e2e")
 	}
 	// KUBEWRIGHT is set when the tests run on a computer without Go.
 	if kubewright = os.Getenv("KUBEWRIGHT"); kubewright == "" {
 		dir, err := os.MkdirTemp("", "kubewright-e2e-")
 		if err != nil {
-			return 1, err
+			return err
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		kubewright = filepath.Join(dir, "kubewright")
 		if err := runMake("build", "BIN="+dir); err != nil {
-			return 1, err
+			return err
 		}
 	}
-	return m.Run(), nil
+	return supervise()
 }
 
 // runMake runs make in the root of the repository. Unlike go build, it embeds the agent as users get it.
@@ -173,22 +178,16 @@ type fixture struct {
 // machines that the fixture's methods create or reset, but not on those that the program does.
 func newFixture(t testing.TB, name string, packages ...string) fixture {
 	t.Helper()
-	name = fmt.Sprintf("e2e-%s-%d", name, os.Getpid())
+	name = setName(name, os.Getpid())
 	set, err := machines.Open(machines.Config{Name: name, Program: kubewright, Packages: packages,
-		Progress: func(machine, message string) { t.Log(machine, message) }})
+		Progress: func(machine, message string) { testlog.Print(t, machine, message) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := fixture{set, &commandLog{}}
 	t.Cleanup(func() {
 		set.Close()
-		if t.Failed() && *keep {
-			t.Logf("the machines were kept: kubewright machines list --set %s", name)
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), hangs)
-		defer cancel()
-		if err := set.Down(ctx); err != nil {
+		if err := tearDown(t.Output(), name, t.Failed()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -204,7 +203,7 @@ func (f fixture) machines(t testing.TB, args ...string) string {
 	start := time.Now()
 	out := must(t, kubewright, append([]string{"machines", "--set", f.Name()}, args...)...)
 	f.ran.add(append([]string{"machines"}, args...)...)
-	t.Logf("%5.1fs  machines %s", time.Since(start).Seconds(), strings.Join(args, " "))
+	testlog.Printf(t, "%5.1fs  machines %s", time.Since(start).Seconds(), strings.Join(args, " "))
 	return out
 }
 
@@ -213,7 +212,7 @@ func (f fixture) on(t testing.TB, machine, command string) string {
 	t.Helper()
 	start := time.Now()
 	r := f.try(t, machine, command)
-	t.Logf("%5.1fs  on %s: %.60q", time.Since(start).Seconds(), machine, command)
+	testlog.Printf(t, "%5.1fs  on %s: %.60q", time.Since(start).Seconds(), machine, command)
 	if r.ExitCode != 0 {
 		t.Fatalf("on %s: %s: exit code %d\n%s%s", machine, command, r.ExitCode, r.Stdout, r.Stderr)
 	}

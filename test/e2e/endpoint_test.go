@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestEndpoint builds a cluster whose API has a virtual IP on two load balancer hosts (guide C), and tests failover
@@ -39,7 +40,7 @@ func TestEndpoint(t *testing.T) {
 		writer.begin()
 		start := time.Now()
 		do()
-		t.Logf("%s: %.0f s; API: %s", what, time.Since(start).Seconds(), writer.end())
+		testlog.Printf(t, "%s: %.0f s; API: %s", what, time.Since(start).Seconds(), writer.end())
 	}
 
 	first := o.holder(t, "m4", "m5")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // documented returns the first shell block that follows some text in a documentation page.
@@ -154,7 +155,8 @@ func TestEtcdElection(t *testing.T) {
 				elected = s.Leader != led.ID
 			}
 		}
-		t.Logf("round %d: a new leader was elected within %v", round, time.Since(start).Round(time.Millisecond))
+		testlog.Printf(t, "round %d: a new leader was elected within %v", round,
+			time.Since(start).Round(time.Millisecond))
 		e.start(t, leader)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestEtcdLock freezes the member through which one client holds a lock and another waits for it. As after a power
@@ -59,7 +60,7 @@ func TestEtcdLock(t *testing.T) {
 	for name, ended := range map[string]<-chan error{"holder": holder, "waiter": waiter} {
 		select {
 		case err := <-ended:
-			t.Logf("the %s gave up: %v", name, err)
+			testlog.Printf(t, "the %s gave up: %v", name, err)
 			if name == "holder" {
 				mentions(t, fmt.Sprint(err), e.urls[follower], "the lock in etcd was lost")
 			}

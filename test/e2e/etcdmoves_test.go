@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestEtcdMoves changes the etcd topology of a running cluster while a client writes to the API through a worker's load
@@ -34,7 +36,7 @@ func TestEtcdMoves(t *testing.T) {
 		start := time.Now()
 		o.must(t, "apply", "--yes")
 		took := time.Since(start)
-		t.Logf("%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
+		testlog.Printf(t, "%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
 		if _, failed := writer.counts(); failed > 0 {
 			t.Errorf("%s: %d requests failed", what, failed)
 		}
@@ -104,7 +106,8 @@ func TestEtcdMoves(t *testing.T) {
 	o.trustKeys(t)
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
-	t.Logf("two of three members are lost, and the cluster is recovered from the third: API: %s", writer.end())
+	testlog.Printf(t, "two of three members are lost, and the cluster is recovered from the third: API: %s",
+		writer.end())
 	if lost := writer.missing(t); len(lost) > 0 {
 		t.Errorf("after the recovery, %d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
 			strings.Join(lost, " "))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestExternal builds a cluster with an external etcd and an external load balancer. Three etcd members and HAProxy run
@@ -85,7 +86,7 @@ func TestExternal(t *testing.T) {
 		t.Helper()
 		w.begin()
 		do()
-		t.Logf("%s: API: %s", what, w.end())
+		testlog.Printf(t, "%s: API: %s", what, w.end())
 	}
 	change("a member stops", func() {
 		o.on(t, "m4", "systemctl stop etcd-2579")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestFullEtcd fills the etcd database until it rejects writes, and frees it in three ways: with the exact commands in
@@ -48,15 +49,15 @@ func TestFullEtcd(t *testing.T) {
 	o.kube(t, "create configmap deleted")
 	o.fillEtcd(t, "etcd", "/live/$((n++))")
 	r := o.run(t, "apply", "--yes")
-	if t.Log(r.lastError()); r.code != 1 || !strings.Contains(r.lastError(), "live data alone takes") {
+	if testlog.Print(t, r.lastError()); r.code != 1 || !strings.Contains(r.lastError(), "live data alone takes") {
 		t.Errorf("with live data, apply exits with %d:\n%s", r.code, r.stdout)
 	}
 	o.kube(t, "delete configmap deleted") // the error message promises that deletions still work
-	t.Log(o.kube(t, "get --raw /metrics | grep ^apiserver_resource_ | grep configmaps"))
+	testlog.Print(t, o.kube(t, "get --raw /metrics | grep ^apiserver_resource_ | grep configmaps"))
 	quota("256Mi")
 	start := time.Now()
 	o.applyOneAtATime(t, "etcd", 3)
-	t.Logf("a larger quota took %s", time.Since(start).Round(time.Second))
+	testlog.Printf(t, "a larger quota took %s", time.Since(start).Round(time.Second))
 	o.on(t, "m1", create)
 	// The scheduler and the controller manager exited when they could not write, and take a while to restart.
 	wait(t, "status to report a healthy cluster", func(context.Context) error {
@@ -86,7 +87,8 @@ until key=%s; $put $key </root/filler 2>&1 | grep -q 'database space exceeded'; 
 func (o operator) freedByApply(t *testing.T) {
 	t.Helper()
 	shown := o.must(t, "plan")
-	if t.Log(shown); !strings.Contains(shown, "compacted and defragmented") || !strings.Contains(shown, "disarmed") {
+	if testlog.Print(t, shown); !strings.Contains(shown, "compacted and defragmented") || !strings.Contains(shown,
+		"disarmed") {
 		t.Error("the plan does not show the defragmentation and the disarming")
 	}
 	members := o.podNetwork(t).Etcd.Members
@@ -100,7 +102,7 @@ func (o operator) freedByApply(t *testing.T) {
 	order := o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {
 		return v.Host, v.Step == step && v.Kind == event.StepStarted, v.Step == step && v.Kind == event.StepDone
 	})
-	t.Logf("the next apply defragmented %q in %s", order, time.Since(start).Round(time.Second))
+	testlog.Printf(t, "the next apply defragmented %q in %s", order, time.Since(start).Round(time.Second))
 	if len(order) == 0 || len(order) > 2 || order[len(order)-1] != leader {
 		t.Errorf("defragmented %q; the leader is %s", order, leader)
 	}

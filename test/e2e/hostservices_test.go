@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestHostServices runs clusters on hosts with Debian's firewalld, NetworkManager and systemd-networkd. m1 is the
@@ -59,7 +60,7 @@ func (s hostServices) part(name string, run func(*testing.T)) part {
 		defer func() {
 			if t.Failed() {
 				for _, m := range s.names(t) {
-					t.Logf("the state of %s:\n%s", m, s.try(t, m, describeHostServices).Stdout)
+					testlog.Printf(t, "the state of %s:\n%s", m, s.try(t, m, describeHostServices).Stdout)
 				}
 			}
 		}()
@@ -95,7 +96,7 @@ func (s hostServices) finding(t *testing.T, text string) plan.Finding {
 	if err := json.Unmarshal([]byte(r.stdout), &p); err != nil {
 		t.Fatalf("cannot parse the plan: %v\n%s%s", err, r.stdout, r.stderr)
 	}
-	t.Logf("the plan's findings: %q", p.Problems)
+	testlog.Printf(t, "the plan's findings: %q", p.Problems)
 	for _, f := range p.Problems {
 		if strings.Contains(f.Message, text) {
 			return f

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // distFile returns the file in dist whose name ends in suffix.
@@ -135,9 +136,9 @@ func TestDebianPackage(t *testing.T) {
 		" --ca-file ca.pem --trusted-root root.json --keyring keyring --mirror " +
 		strings.Join(append(pulltest.Mirrors(upstream.URL), debian), " --mirror ")
 	asAlice := func(command string) string { return "runuser --login alice --command '" + command + "'" }
-	t.Log(must(t, "ssh", slices.Concat(ssh, []string{"m2", asAlice(pull)})...))
+	testlog.Print(t, must(t, "ssh", slices.Concat(ssh, []string{"m2", asAlice(pull)})...))
 
-	t.Log(must(t, "ssh", "-F", f.SSHConfig(), "m2", asAlice("kubewright apply --yes")))
+	testlog.Print(t, must(t, "ssh", "-F", f.SSHConfig(), "m2", asAlice("kubewright apply --yes")))
 	o.oneNodeWorks(t)
 	o.eventuallyOn(t, "m2", "the plan to be empty", asAlice("kubewright plan --detailed-exitcode && echo empty"), "empty")
 }

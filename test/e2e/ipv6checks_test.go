@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // pinnedDeployment is the manifest of one test server. Its arguments are the name and the node.
@@ -295,7 +296,7 @@ func (c ipCluster) checkFailover(t *testing.T) {
 		t.Error(err)
 		c.logNetworks(t)
 	} else {
-		t.Logf("FAILOVER: after %s lost power, the API was back at %s in %.1fs", holder, c.vip(),
+		testlog.Printf(t, "FAILOVER: after %s lost power, the API was back at %s in %.1fs", holder, c.vip(),
 			time.Since(start).Seconds())
 	}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // ipFamily holds the values that differ between IPv4 and IPv6.
@@ -134,7 +135,7 @@ func (c ipCluster) applyFile(t *testing.T, file string, observers ...func(event.
 	})
 	if code := s.end(); code != 0 {
 		for _, step := range slices.Sorted(maps.Keys(unfinished)) {
-			t.Logf("unfinished step: %s: %s", step, unfinished[step])
+			testlog.Printf(t, "unfinished step: %s: %s", step, unfinished[step])
 		}
 		t.Fatalf("apply exits with %d (-1 if it took more than %s):\n%s\n%s", code, applyLimit, &s.stderr, file)
 	}
@@ -167,7 +168,7 @@ func (c ipCluster) logNetworks(t *testing.T) {
 		if err != nil {
 			r.Stdout = err.Error()
 		}
-		t.Logf("the network of %s:\n%s", m, r.Stdout)
+		testlog.Printf(t, "the network of %s:\n%s", m, r.Stdout)
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestNothingLeaves checks that no packet from a machine reaches the uplink, even if the container host forwards
@@ -161,7 +163,8 @@ func TestNothingLeaves(t *testing.T) {
 	if wires == 0 {
 		t.Error("no packets were captured between the machines and the container host, so the test proves nothing")
 	}
-	t.Logf("%d packets on the bridge, %d on the link to the container host, %d on its other links", len(arrived), wires,
+	testlog.Printf(t, "%d packets on the bridge, %d on the link to the container host, %d on its other links",
+		len(arrived), wires,
 		len(packets)-wires)
 
 	machines("down", "--all")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // killed runs "kubewright machines …" on the set and sends it SIGKILL when it prints saying or, if saying is empty,
@@ -105,7 +106,7 @@ func TestKilled(t *testing.T) {
 	if kills < points {
 		t.Errorf("only %d of %d runs were killed; the others had already finished", kills, 2*points+24)
 	}
-	t.Logf("%d kills over %s of up and %s of down", kills, whole.Round(time.Millisecond),
+	testlog.Printf(t, "%d kills over %s of up and %s of down", kills, whole.Round(time.Millisecond),
 		wholeDown.Round(time.Millisecond))
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // seededKills is the number of times that a test kills one change. Each run picks other points; TestFailures in
@@ -20,7 +21,7 @@ func seeded(t *testing.T) *rand.Rand {
 	if n == 0 {
 		n = rand.Uint64()
 	}
-	t.Logf("to repeat this run, use -seed %d", n)
+	testlog.Printf(t, "to repeat this run, use -seed %d", n)
 	return rand.New(rand.NewPCG(n, 0))
 }
 
@@ -40,7 +41,7 @@ func (o operator) applyWithKills(t *testing.T, random *rand.Rand, points int) {
 		if ended.code != 0 {
 			t.Fatalf("after %d kills, apply exits with %d:\n%s", kills, ended.code, ended.stderr)
 		}
-		t.Logf("the change had %d points, and apply was killed %d times", p.points, kills)
+		testlog.Printf(t, "the change had %d points, and apply was killed %d times", p.points, kills)
 		if kills < seededKills-1 || p.points > 2*points {
 			t.Errorf("the kills were not spread over the change: it has %d points, not about %d", p.points, points)
 		}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // BenchmarkKubeadm compares Kubewright with a well-written kubeadm script. Each round builds a cluster of three control
@@ -42,7 +43,8 @@ func againstKubeadm(b *testing.B, cpus string) {
 		f.machines(b, "reset", "--all")
 		ready, done := o.built(b)
 		ours = append(ours, ready)
-		b.Logf("kubewright: %.1f s until ready, %.1f s until apply finished\n%s", ready.Seconds(), done.Seconds(),
+		testlog.Printf(b, "kubewright: %.1f s until ready, %.1f s until apply finished\n%s", ready.Seconds(),
+			done.Seconds(),
 			o.must(b, "runs", "show"))
 		k.copySettings(b)
 		f.machines(b, "reset", "--all")
@@ -51,7 +53,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 		o.answers(b)
 		theirs = append(theirs, time.Since(start))
 		k.mark("all nodes ready, DNS works")
-		b.Logf("kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(k.marks, "\n"))
+		testlog.Printf(b, "kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(k.marks, "\n"))
 	}
 	slices.Sort(ours)
 	slices.Sort(theirs)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // BenchmarkLargeCluster measures the median time and the peak memory of plan, status and doctor in a cluster with one
@@ -44,7 +45,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 		fakes.grow(b, nodes, version)
 		stuck := fakes.addStuckPod(b, nodes-1)
 		fakes.waitForDaemonSets(b)
-		b.Logf("%5.1fs  until %d nodes run their Pods", time.Since(start).Seconds(), nodes)
+		testlog.Printf(b, "%5.1fs  until %d nodes run their Pods", time.Since(start).Seconds(), nodes)
 		unknown := fmt.Sprintf("%d more like this, on fake-", nodes-3)
 		for _, c := range []struct {
 			command string
@@ -76,7 +77,7 @@ func (f *fakeNodes) addStuckPod(t testing.TB, node int) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("a Pod has %d bytes as JSON and %d as protobuf", len(asJSON), pod.Size())
+	testlog.Printf(t, "a Pod has %d bytes as JSON and %d as protobuf", len(asJSON), pod.Size())
 	return pod.Name
 }
 

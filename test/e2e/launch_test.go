@@ -14,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // launcher starts agents on a machine.
@@ -83,7 +84,7 @@ func (l *launcher) launch(user, password string) launched {
 		SudoPassword: func(context.Context, string) ([]byte, error) { r.asked++; return []byte(password), nil },
 	})
 	r.took = time.Since(start)
-	l.t.Logf("%5.2fs  launch as %s: %q, %v", r.took.Seconds(), user, r.progress, r.err)
+	testlog.Printf(l.t, "%5.2fs  launch as %s: %q, %v", r.took.Seconds(), user, r.progress, r.err)
 	if r.err != nil && password != "" && strings.Contains(r.err.Error(), password) {
 		l.t.Errorf("the error shows the password: %v", r.err)
 	}
@@ -399,7 +400,7 @@ func TestLaunch(t *testing.T) {
 			if !errors.As(err, &e) || e.Reason != agent.UploadCut || strings.Contains(err.Error(), "ready") {
 				t.Errorf("an interrupted upload failed with %v", err)
 			}
-			t.Log(err)
+			testlog.Print(t, err)
 		}
 		cut(<-done)
 		l.leavesNothing()

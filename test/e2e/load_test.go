@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // guarded holds a PodDisruptionBudget that allows one of the Service's Pods to be unavailable, and a StatefulSet.
@@ -49,7 +50,8 @@ func (o operator) loaded(t testing.TB) *load {
 // failed logs the clients' results since the last call, and returns the number of failed requests.
 func (l *load) failed(t testing.TB, what string) int {
 	t.Helper()
-	t.Logf("%s: %.0f s; API: %s; Service: %s", what, time.Since(l.since).Seconds(), l.api.end(), l.service.end())
+	testlog.Printf(t, "%s: %.0f s; API: %s; Service: %s", what, time.Since(l.since).Seconds(), l.api.end(),
+		l.service.end())
 	_, api := l.api.counts()
 	_, service := l.service.counts()
 	l.api.begin()
@@ -83,7 +85,7 @@ func (o operator) keepEtcdLogs(t testing.TB, machine string) {
 // receives during a leadership transfer.
 func (o operator) logElections(t testing.TB, machine string) {
 	t.Helper()
-	t.Log(o.try(t, machine, "grep -rhE 'transfer leadership|MsgTimeoutNow|(lost|elected|changed) leader' "+
+	testlog.Print(t, o.try(t, machine, "grep -rhE 'transfer leadership|MsgTimeoutNow|(lost|elected|changed) leader' "+
 		keptEtcdLogs+" | sort | tail -n 40").Stdout)
 }
 
@@ -91,7 +93,7 @@ func (o operator) logElections(t testing.TB, machine string) {
 // tells a fault in a rollout from a computer that was too busy to answer health checks.
 func (o operator) logHealthChecks(t testing.TB, machine string) {
 	t.Helper()
-	t.Log(o.try(t, machine, "cat /proc/loadavg; journalctl -q -o short-precise -u kubewright-endpoint | "+
+	testlog.Print(t, o.try(t, machine, "cat /proc/loadavg; journalctl -q -o short-precise -u kubewright-endpoint | "+
 		"grep -E ' is (UP|DOWN)' | tail -n 40").Stdout)
 }
 
@@ -101,7 +103,7 @@ func (l *load) end(t testing.TB) {
 	l.api.stop()
 	l.service.stop()
 	lost := l.api.missing(t)
-	t.Logf("%d of %d acknowledged writes are missing", len(lost), l.api.acknowledged)
+	testlog.Printf(t, "%d of %d acknowledged writes are missing", len(lost), l.api.acknowledged)
 	if len(lost) > 0 {
 		t.Errorf("missing writes: %s", strings.Join(lost, " "))
 	}
@@ -113,9 +115,9 @@ func timeline(t testing.TB, v event.Event) {
 	t.Helper()
 	switch at := v.Time.Local().Format(clock); {
 	case v.Kind == event.RoundStarted:
-		t.Logf("%s a round of %d steps starts", at, v.Total)
+		testlog.Printf(t, "%s a round of %d steps starts", at, v.Total)
 	case v.Error != "", v.Kind == event.StepDone && v.Elapsed > 3*time.Second:
-		t.Logf("%s %5.1fs %s %s %s", at, v.Elapsed.Seconds(), v.Host, v.Step, v.Error)
+		testlog.Printf(t, "%s %5.1fs %s %s %s", at, v.Elapsed.Seconds(), v.Host, v.Step, v.Error)
 	}
 }
 

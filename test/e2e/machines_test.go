@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestMachines exercises every operation on local machines. Each subtest uses the machines as the previous one left
@@ -27,7 +28,7 @@ func TestMachines(t *testing.T) {
 
 	start := time.Now()
 	f.machines(t, "up", "--count", strconv.Itoa(fleetSize()), "--memory", "1G")
-	t.Logf("%d machines reachable after %s", fleetSize(), time.Since(start).Round(10*time.Millisecond))
+	testlog.Printf(t, "%d machines reachable after %s", fleetSize(), time.Since(start).Round(10*time.Millisecond))
 	if t.Failed() {
 		return
 	}
@@ -54,7 +55,7 @@ func TestMachines(t *testing.T) {
 	}
 	start = time.Now()
 	f.machines(t, "down", "--all")
-	t.Logf("down after %s", time.Since(start).Round(10*time.Millisecond))
+	testlog.Printf(t, "down after %s", time.Since(start).Round(10*time.Millisecond))
 	noTraces(t, before)
 	if after := hostSysctls(t); after != outside {
 		t.Errorf("the container host's sysctls changed.\nbefore:\n%s\nafter:\n%s", outside, after)
@@ -438,7 +439,8 @@ func testLimit(t *testing.T, f fixture) {
 	again := measure("m1", "m2") // m2 only receives, because its server did not survive the restart
 	f.machines(t, "limit", "m2", "none")
 	freed := measure("m1", "m2")
-	t.Logf("without a limit %.0f Mbit/s; at 8 Mbit/s %.1f in, %.1f out, %.1f after a restart; then %.0f", free, in, out,
+	testlog.Printf(t, "without a limit %.0f Mbit/s; at 8 Mbit/s %.1f in, %.1f out, %.1f after a restart; then %.0f",
+		free, in, out,
 		again, freed)
 	// The kernel enforces the exact rate. The order of magnitude is enough to show that both directions are limited.
 	for name, rate := range map[string]float64{"in": in, "out": out, "after a restart": again} {
@@ -563,7 +565,8 @@ func testReset(t *testing.T, f fixture) {
 	one := time.Since(start)
 	start = time.Now()
 	f.machines(t, "reset", "--all")
-	t.Logf("reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond), fleetSize(),
+	testlog.Printf(t, "reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond),
+		fleetSize(),
 		time.Since(start).Round(10*time.Millisecond))
 	for _, m := range fleetNames() {
 		if got := f.on(t, m,

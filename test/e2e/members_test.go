@@ -26,6 +26,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestMembersComeAndGo changes the hosts of a cluster with three control plane nodes and two workers. Meanwhile, one
@@ -59,7 +60,8 @@ func TestMembersComeAndGo(t *testing.T) {
 		asker.begin()
 		start := time.Now()
 		do()
-		t.Logf("%s: %.0f s; API: %s; Service: %s", what, time.Since(start).Seconds(), writer.end(), asker.end())
+		testlog.Printf(t, "%s: %.0f s; API: %s; Service: %s", what, time.Since(start).Seconds(), writer.end(),
+			asker.end())
 	}
 	apply := func() string { t.Helper(); return o.must(t, "apply", "--yes") }
 	change("a flag of the API servers changes", func() {
@@ -83,7 +85,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("apply does not mention the removal of m1:\n%s", said)
 		}
 		o.planEmpty(t)
-		t.Logf("baseline from an untouched API server, queried directly: %s", untouched.end())
+		testlog.Printf(t, "baseline from an untouched API server, queried directly: %s", untouched.end())
 	})
 	untouched.stop()
 	if got := o.on(t, "m1",
@@ -179,7 +181,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
 			strings.Join(lost, " "))
 	}
-	t.Logf("%d writes were acknowledged, and all are there", writer.acknowledged)
+	testlog.Printf(t, "%d writes were acknowledged, and all are there", writer.acknowledged)
 
 	// Two of three members are lost with their disks. The third has all the data.
 	for _, m := range planes[1:] {
@@ -250,7 +252,7 @@ func (o operator) checkNewWorkerPlan(t *testing.T, newcomer string, planes []str
 	for _, s := range p.Steps {
 		changes[s.ID.Host] += len(s.Changes)
 	}
-	t.Logf("changes per host for a new worker: %v", changes)
+	testlog.Printf(t, "changes per host for a new worker: %v", changes)
 	if changes[newcomer] == 0 {
 		t.Errorf("the plan has no changes for the new host %s", newcomer)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestMembersKilled repeatedly kills kubewright during membership changes, and lets each run resume where the previous
@@ -35,7 +37,7 @@ func TestMembersKilled(t *testing.T) {
 		o.eventuallyOn(t, names[0], "all nodes to be ready",
 			kubectl+`get nodes --no-headers | awk 'BEGIN {printf "nodes: "} {printf "%s is %s; ", $1, $2}'`,
 			"nodes: "+strings.Join(names, " is Ready; ")+" is Ready; ")
-		t.Logf("%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
+		testlog.Printf(t, "%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
 	}
 
 	change("two control plane nodes are added", "m1 m2 m3 m4 m5", 220)
@@ -51,5 +53,5 @@ func TestMembersKilled(t *testing.T) {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
 			strings.Join(lost, " "))
 	}
-	t.Logf("%d writes were acknowledged", writer.acknowledged)
+	testlog.Printf(t, "%d writes were acknowledged", writer.acknowledged)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // oneMemberAtATime changes an etcd setting while other control plane components are down, and again while a member
@@ -53,7 +54,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 		if code := s.end(); code != 0 || restarted != 3 {
 			t.Fatalf("apply exits with %d after restarting %d members: %s", code, restarted, s.stderr.String())
 		}
-		t.Logf("writes: %s", writes.end())
+		testlog.Printf(t, "writes: %s", writes.end())
 		if lost := writes.missing(t); len(lost) > 0 {
 			t.Errorf("acknowledged writes are missing: %v", lost)
 		}
@@ -71,7 +72,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 			return v.Kind == event.StepFailed ||
 				v.Kind == event.StepWaiting && strings.Contains(v.Message, "stopping it on")
 		})
-		t.Logf("%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
+		testlog.Printf(t, "%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
 		if !refused || !strings.Contains(refusal.Message, failing+": ") ||
 			etcdOf(refusal.Host) != before[refusal.Host] {
 			t.Errorf("the member on %s did not wait for the one on %s", refusal.Host, failing)

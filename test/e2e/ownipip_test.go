@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // ipipNode is a network namespace that stands for a Calico node. It has its own subnet and one Pod.
@@ -129,7 +130,7 @@ func (n ipipNode) start(t *testing.T, service string) (kill func()) {
 	}
 	t.Cleanup(func() {
 		kill()
-		t.Logf("%s on %s:\n%s", service, n.name, &log)
+		testlog.Printf(t, "%s on %s:\n%s", service, n.name, &log)
 	})
 	return kill
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // The addresses of the computer under test and of a peer in a network namespace. The peer serves NTP and probes the
@@ -33,7 +34,7 @@ func TestOwnKernel(t *testing.T) {
 	o := ownOperator(t)
 	setUpUsedHost(t)
 	before := snapshotOf(shell(t, ownSnapshot))
-	t.Logf("the snapshot has %d lines", len(before))
+	testlog.Printf(t, "the snapshot has %d lines", len(before))
 	firewall := firewallRules(t)
 	parameters := shell(t, "sysctl -n "+strings.Join(oddNames(), " "))
 
@@ -43,10 +44,10 @@ func TestOwnKernel(t *testing.T) {
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 2 {
 		t.Fatalf("the first plan exited with code %d and printed:\n%s%s", r.code, r.stdout, r.stderr)
 	} else {
-		t.Logf("the plan:\n%s%s", r.stdout, r.stderr)
+		testlog.Printf(t, "the plan:\n%s%s", r.stdout, r.stderr)
 	}
 	o.must(t, "apply", "--yes")
-	t.Logf("timings:\n%s", o.must(t, "runs", "show"))
+	testlog.Printf(t, "timings:\n%s", o.must(t, "runs", "show"))
 	o.nothing(t, "after apply")
 	running := shell(t, runningScript)
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
@@ -101,7 +102,7 @@ func shell(t testing.TB, command string) string {
 	t.Helper()
 	start := time.Now()
 	r := run(t, "bash", "-o", "pipefail", "-c", command)
-	t.Logf("%5.1fs  %.80q", time.Since(start).Seconds(), command)
+	testlog.Printf(t, "%5.1fs  %.80q", time.Since(start).Seconds(), command)
 	if r.code != 0 {
 		t.Fatalf("%s: exit code %d\n%s%s", command, r.code, r.stdout, r.stderr)
 	}
@@ -308,7 +309,7 @@ func checkClockSynced(t *testing.T, offset func() time.Duration) {
 	if off := offset(); off.Abs() > time.Second {
 		t.Errorf("the clock is off by %s", off)
 	} else {
-		t.Logf("the clock was off by 10 s, and is now off by %s", off)
+		testlog.Printf(t, "the clock was off by 10 s, and is now off by %s", off)
 	}
 	expect(t, "time daemons", "active enabled inactive",
 		"systemctl is-active kubewright-chrony; systemctl is-enabled kubewright-chrony; "+

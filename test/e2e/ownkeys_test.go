@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // small is a cluster with one control plane node and one worker, for tests that change its cluster file.
@@ -78,7 +79,7 @@ func TestOwnCAs(t *testing.T) {
 	if s.verifies(t, "old.crt", "m1") || !s.verifies(t, "root2.crt", "m1") {
 		t.Error("the old CA still verifies the API server, or the new root does not")
 	}
-	t.Log(s.must(t, "certificates"))
+	testlog.Print(t, s.must(t, "certificates"))
 	s.must(t, "reset", "--all", "--yes")
 	s.on(t, "m1", "test ! -e /etc/kubernetes")
 }

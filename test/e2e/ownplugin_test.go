@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestOwnPlugin leaves the network plugin and the cloud controller manager to the user. The test acts as the controller
@@ -26,7 +27,7 @@ func TestOwnPlugin(t *testing.T) {
 	s.write(t, filepath.Join(s.dir, "cluster.yaml"), file+"kubeProxy: false\n")
 	for _, end := range []string{"Next: ", "nothing to do"} {
 		said := s.must(t, "apply", "--yes")
-		t.Log(said[max(0, len(said)-1000):])
+		testlog.Print(t, said[max(0, len(said)-1000):])
 		mentions(t, said, end, noPlugin, noCloud, `Install it now, then run "kubewright status"`,
 			"Pod CIDR 10.244.0.0/16", "node MTU 1", "port 6443")
 		if strings.Contains(said, " is failing; ") {
@@ -141,5 +142,5 @@ func (s small) installCalico(t *testing.T) {
 			system+"events --types=Warning; "+system+"logs -l 'k8s-app in (calico-node,calico-kube-controllers)' "+
 			"--all-containers --prefix --ignore-errors --tail=25").Stdout)
 	}
-	t.Logf("%5.1fs  until Calico is ready", time.Since(start).Seconds())
+	testlog.Printf(t, "%5.1fs  until Calico is ready", time.Since(start).Seconds())
 }

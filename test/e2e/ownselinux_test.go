@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 const fileContexts = "/etc/selinux/default/contexts/files/file_contexts"
@@ -19,7 +21,7 @@ func TestOwnSELinux(t *testing.T) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			// In enforcing mode, containerd stops at its first denial. In permissive mode, it reveals the others.
-			t.Logf("denials:\n%s", run(t, "sh", "-c", "setenforce 0; systemctl restart containerd; "+
+			testlog.Printf(t, "denials:\n%s", run(t, "sh", "-c", "setenforce 0; systemctl restart containerd; "+
 				"dmesg | grep -a denied | sed 's/.*denied//; s/ pid=[0-9]*//' | awk '!seen[$0]++' | tail -n 60").stdout)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 //go:embed testdata/repository.sh
@@ -160,7 +161,7 @@ func (h packageHost) fromRepository(t *testing.T) {
 	} {
 		h.requestPackages(t, c.name, source+c.key)
 		r := h.run(t, "apply", "--yes")
-		t.Log(r.lastError())
+		testlog.Print(t, r.lastError())
 		if r.code != 1 || !strings.Contains(strings.Join(strings.Fields(r.stdout+r.stderr), " "), c.says) {
 			t.Errorf("%v: exit code %d\n%s%s", c, r.code, r.stdout, r.stderr)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // fakeTimesyncd is a script that builds and installs a stand-in for the systemd-timesyncd package, adds it to the
@@ -121,7 +122,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 	// A step that depends on the package, as in the timesync component.
 	later := plan.Step{StepID: plan.StepID{Host: "m1", Name: "clock"}, Resources: []resource.Resource{config,
 		systemd.Unit{Name: "chrony.service", Enabled: true}}}
-	progress := func(p agent.Progress) { t.Logf("%+v", p) }
+	progress := func(p agent.Progress) { testlog.Printf(t, "%+v", p) }
 	apply := func(steps ...plan.Step) {
 		t.Helper()
 		for _, s := range steps {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // plansPerTurn is the number of plans that each program makes in a round of BenchmarkEmptyPlan.
@@ -25,7 +27,7 @@ func BenchmarkEmptyPlan(b *testing.B) {
 		before = append(before, old.timeEmptyPlans(b)...)
 		now = append(now, current.timeEmptyPlans(b)...)
 	}
-	b.Logf("%s: %v\ncurrent: %v", secondRelease, before, now)
+	testlog.Printf(b, "%s: %v\ncurrent: %v", secondRelease, before, now)
 	slices.Sort(before)
 	slices.Sort(now)
 	mine, released := now[len(now)/2].Seconds(), before[len(before)/2].Seconds()

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // podNetwork runs status and returns the result. It logs the Pod network summary and the findings.
@@ -19,9 +20,9 @@ func (o operator) podNetwork(t *testing.T) status.Status {
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatalf("cannot parse the output of status: %v\n%s%s", err, r.stdout, r.stderr)
 	}
-	t.Logf("Pod network: %s", s.PodNetwork.Text())
+	testlog.Printf(t, "Pod network: %s", s.PodNetwork.Text())
 	for _, f := range s.Findings {
-		t.Logf("%s %s: %s\n%s", f.Kind, f.Host, f.Message, f.Remedy)
+		testlog.Printf(t, "%s %s: %s\n%s", f.Kind, f.Host, f.Message, f.Remedy)
 	}
 	if s.Healthy != (r.code == 0) {
 		t.Errorf("status exits with %d, but Healthy is %t", r.code, s.Healthy)
@@ -62,7 +63,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 		!strings.Contains(r.lastError(), node+": Pods on this node cannot reach Pods on ") {
 		t.Errorf("apply exits with %d and says:\n%s", r.code, r.stderr)
 	} else {
-		t.Log(r.lastError())
+		testlog.Print(t, r.lastError())
 	}
 	o.on(t, node, "nft delete table inet site")
 	if s := o.podNetwork(t); !s.Healthy {

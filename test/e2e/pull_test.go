@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // repacked converts a built bundle to upstream's release format, with a separate binary for each command, also in
@@ -77,15 +78,21 @@ func serveUpstream(t *testing.T, built bundle.Bundle, dir string) (*pulltest.Ups
 	u := pulltest.New(t, repacked(t, built))
 	proxy := u.Proxy(t)
 	return u, func(more ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), kubewright, append([]string{"bundle", "pull", "--store", dir,
-			"--kubernetes", built.Kubernetes, "--ca-file", u.CAFile, "--trusted-root", u.TrustedRoot,
-			"--keyring", u.Keyring}, more...)...)
-		for _, m := range pulltest.Mirrors("https://" + pulltest.ProxiedHost) {
-			cmd.Args = append(cmd.Args, "--mirror", m)
-		}
+		cmd := exec.CommandContext(t.Context(), kubewright, slices.Concat(
+			[]string{"bundle", "pull", "--store", dir, "--kubernetes", built.Kubernetes},
+			pullFlags(u, "https://"+pulltest.ProxiedHost), more)...)
 		cmd.Env = []string{"PATH=" + t.TempDir(), "HTTPS_PROXY=" + proxy}
 		return cmd
 	}
+}
+
+// pullFlags returns the flags with which "bundle pull" downloads from a fake upstream at a URL, and trusts it.
+func pullFlags(u *pulltest.Upstream, url string) []string {
+	flags := []string{"--ca-file", u.CAFile, "--trusted-root", u.TrustedRoot, "--keyring", u.Keyring}
+	for _, m := range pulltest.Mirrors(url) {
+		flags = append(flags, "--mirror", m)
+	}
+	return flags
 }
 
 // pullInto pulls a bundle into a new store, with an interruption.
@@ -100,7 +107,7 @@ func pullInto(t *testing.T, dir string) {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("pull: %v; want %q\n%s", err, want, out)
 		}
-		t.Logf("%5.1fs  pull, with %.1fs of CPU\n%s", time.Since(start).Seconds(),
+		testlog.Printf(t, "%5.1fs  pull, with %.1fs of CPU\n%s", time.Since(start).Seconds(),
 			(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), out)
 	}
 
@@ -165,7 +172,7 @@ func TestPulledBundle(t *testing.T) {
 			}
 		}
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
-		t.Log(s.must(t, "status"))
+		testlog.Print(t, s.must(t, "status"))
 
 		// No apply is running, so only the approver can approve the new CSR.
 		s.kube(t, "delete csr --all")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // rebootedHosts are the hosts of the cluster in TestReboot.
@@ -89,7 +90,7 @@ func (o operator) rebootUnderLoad(t *testing.T) {
 				entry.Store(o.address(t, "m1"))
 			}
 		case v.Kind == event.StepDone && verb == "uncordon":
-			t.Logf("%s was out of service for %.0f s", node, v.Time.Sub(began[node]).Seconds())
+			testlog.Printf(t, "%s was out of service for %.0f s", node, v.Time.Sub(began[node]).Seconds())
 		case v.Kind == event.StepWaiting && strings.Contains(v.Message, "is rebooting"):
 			rebooting++
 		case v.Kind == event.Note && strings.Contains(v.Message, "updated "+v.Host):
@@ -114,7 +115,7 @@ func (o operator) rebootUnderLoad(t *testing.T) {
 	o.checkRebootEnded(t)
 
 	// Connections through the virtual IP break when it moves, so failed API requests are only logged.
-	t.Logf("API: %s; Service: %s", l.api.end(), l.service.end())
+	testlog.Printf(t, "API: %s; Service: %s", l.api.end(), l.service.end())
 	if done, failed := l.service.counts(); done == 0 || failed > 0 {
 		t.Errorf("%d Service requests failed", failed)
 	}
@@ -135,7 +136,7 @@ func (o operator) rebootWhereNeeded(t *testing.T) {
 	if got := o.must(t, "plan", "--detailed-exitcode"); !strings.Contains(got, "m5: OS updates require a reboot") {
 		t.Errorf("the plan has no note:\n%s", got)
 	}
-	t.Log(o.must(t, args...))
+	testlog.Print(t, o.must(t, args...))
 	o.checkLines(t, "/root/boots", "11112")
 	o.checkRebootEnded(t)
 }

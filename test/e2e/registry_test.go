@@ -20,6 +20,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 const registryPassword = "correct horse: battery"
@@ -119,13 +121,13 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 				tags[tag], err = digest, u.pull(address, tag, digest)
 			}
 			if err != nil {
-				t.Logf("%s: %v", tag, err)
+				testlog.Printf(t, "%s: %v", tag, err)
 				continue
 			}
 			longest, last = max(longest, time.Since(last)), time.Now()
 			done.Add(1)
 		}
-		t.Logf("%d of %d pushes with their pulls succeeded, at most %s apart", done.Load(), n, longest)
+		testlog.Printf(t, "%d of %d pushes with their pulls succeeded, at most %s apart", done.Load(), n, longest)
 	})
 	more := func() {
 		enough := done.Load() + 2
@@ -173,7 +175,7 @@ func (o operator) registryLogs(t *testing.T) {
 	for _, m := range o.names(t) {
 		if t.Failed() {
 			r, err := o.Run(t.Context(), m, "journalctl -n 40 -u 'kubewright-re*' -u kubewright-endpoint | cut -c-300")
-			t.Logf("%s: %v\n%s", m, err, r.Stdout)
+			testlog.Printf(t, "%s: %v\n%s", m, err, r.Stdout)
 		}
 	}
 }
@@ -237,7 +239,7 @@ func TestThirdReference(t *testing.T) {
 	u.checkTags(t, o.address(t, first), map[string]v1.Hash{"moved": tags["moved"]})
 	o.waitForRegistry(t, first, "peers")
 	o.waitForRegistry(t, first, "replicated")
-	t.Logf("%s has all images %s after it was switched on", first, time.Since(back))
+	testlog.Printf(t, "%s has all images %s after it was switched on", first, time.Since(back))
 	if time.Since(back) > time.Minute {
 		t.Error("replication took more than a minute")
 	}

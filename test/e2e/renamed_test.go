@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // renameHosts tests two things that users do, on a cluster of one control plane and two workers. First, a flag changes
@@ -21,7 +23,7 @@ func (o operator) renameHosts(t *testing.T) {
 		t.Helper()
 		start := time.Now()
 		o.must(t, "apply", "--yes")
-		t.Logf("%5.1fs  %s", time.Since(start).Seconds(), what)
+		testlog.Printf(t, "%5.1fs  %s", time.Since(start).Seconds(), what)
 		o.planEmpty(t)
 	}
 	cluster(file)

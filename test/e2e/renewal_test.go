@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 var untouched = flag.Duration("untouched", 31*time.Minute, "how long TestUntouched leaves its cluster alone")
@@ -140,7 +141,7 @@ func (o operator) renewedInTime(t *testing.T, hosts ...string) {
 		if r := o.try(t, m, renewNow); r.ExitCode != 0 {
 			t.Errorf("renewal fails on %s", m)
 		}
-		t.Log(o.on(t, m, "journalctl -q -o short-precise -t kubewright-renewal -t kubewright-signer"))
+		testlog.Print(t, o.on(t, m, "journalctl -q -o short-precise -t kubewright-renewal -t kubewright-signer"))
 		o.validFor(t, m, ourLeaves, 50*time.Minute)
 		if o.on(t, m, neverRestart) != before[m] {
 			t.Errorf("renewal restarted the API server, etcd or the kubelet of %s", m)
@@ -196,7 +197,7 @@ func (o operator) healthyAgain(t *testing.T) {
 	}); err != nil {
 		t.Fatalf("%v\n%s\n%s", err, o.run(t, "status").stdout, o.on(t, "m1", "journalctl -qn 40 -u kubewright-renewal"))
 	}
-	t.Logf("%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
+	testlog.Printf(t, "%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
 }
 
 // leafFile is a file that contains a leaf certificate.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestCPUAndMemory checks the capacity hints of status, and changes the CPU manager and memory manager policies in a
@@ -45,7 +46,7 @@ func TestCPUAndMemory(t *testing.T) {
 	kubelet(reserved + ", config: {cpuManagerPolicy: static, memoryManagerPolicy: Static, " +
 		"reservedMemory: [{numaNode: 0, limits: {memory: 100Mi}}]}")
 	shown := o.must(t, "plan")
-	if t.Log(shown); !strings.Contains(shown, "cpuManagerPolicy changes from none to static") {
+	if testlog.Print(t, shown); !strings.Contains(shown, "cpuManagerPolicy changes from none to static") {
 		t.Error("the plan does not give the reason for the drain")
 	}
 	if ended := o.killedAt(t, func(v event.Event) bool {
@@ -63,7 +64,8 @@ func TestCPUAndMemory(t *testing.T) {
 /var/lib/kubelet/cpu_manager_state; systemctl restart kubelet`)
 	o.eventuallyOn(t, "m3", "the kubelet to exit", "systemctl show --value -p SubState kubelet", "auto-restart")
 	shown = o.must(t, "apply", "--yes")
-	if t.Log(shown); !strings.Contains(shown, "the kubelet does not start") || strings.Contains(shown, "drain m") {
+	if testlog.Print(t, shown); !strings.Contains(shown, "the kubelet does not start") || strings.Contains(shown,
+		"drain m") {
 		t.Error("apply did not explain why the kubelet is down, or it drained a node")
 	}
 
@@ -84,7 +86,8 @@ func (o operator) checkRollingDrain(t *testing.T, policies string, minDrains int
 		// m1 is in another rollout group
 		return host, begins && host != "m1", does == "node" && v.Kind == event.StepDone
 	})
-	if t.Logf("%d drains to %s took %s", drains, policies, time.Since(start).Round(time.Second)); drains < minDrains {
+	if testlog.Printf(t, "%d drains to %s took %s", drains, policies,
+		time.Since(start).Round(time.Second)); drains < minDrains {
 		t.Errorf("want %d drains", minDrains)
 	}
 	for _, m := range o.names(t) {
@@ -131,7 +134,7 @@ func (o operator) capacityHints(t *testing.T, image string) {
 			}
 			return nil
 		})
-		t.Log(r.stdout[strings.Index(r.stdout, "Capacity:"):])
+		testlog.Print(t, r.stdout[strings.Index(r.stdout, "Capacity:"):])
 	}
 	// One Pod fits on each worker, and none on the control plane node.
 	o.pods(t, "web", image, 5, "", fmt.Sprintf("requests: {cpu: %dm}", cpus*1000-500))

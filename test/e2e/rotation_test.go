@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // applyRotation runs apply and logs its timeline. It returns the messages about what the rotations are waiting for.
@@ -19,7 +20,7 @@ func (o operator) applyRotation(t *testing.T, code int) (waits string) {
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	s.until(func(v event.Event) bool {
 		if timeline(t, v); v.Kind == event.Note && strings.Contains(v.Message, "is waiting for") {
-			t.Log(v.Message)
+			testlog.Print(t, v.Message)
 			waits += v.Message + "\n"
 		}
 		return false
@@ -71,7 +72,7 @@ func TestRotation(t *testing.T) {
 		l.unnoticed(t, what)
 		for who, failed := range c.failures(t) {
 			if who == "logs" { // a restarting kubelet cannot serve logs
-				t.Logf("%s: %d requests for logs failed", what, len(failed))
+				testlog.Printf(t, "%s: %d requests for logs failed", what, len(failed))
 				failed = slices.DeleteFunc(failed,
 					regexp.MustCompile(`connection re|closed network connection|EOF|404 Not Found`).MatchString)
 			}
@@ -83,7 +84,7 @@ func TestRotation(t *testing.T) {
 	}
 	f.machines(t, "stop", "m5")
 
-	t.Log(o.run(t, "certificates", "rotate", "--all").stdout)
+	testlog.Print(t, o.run(t, "certificates", "rotate", "--all").stdout)
 	mentions(t, o.applyRotation(t, 1), "unreachable hosts: m5", "old kubeconfigs: writer (", "default/old-client",
 		"Secrets with old tokens: default/legacy")
 	o.checkRotated(t, 2, "kubernetes 2 issued", "service-accounts 2 issued")
@@ -158,7 +159,7 @@ func TestRotationKilled(t *testing.T) {
 			f.machines(t, "start", "m2")
 		}
 	}
-	if t.Logf("killed %d times", kills); kills < 12 || !died {
+	if testlog.Printf(t, "killed %d times", kills); kills < 12 || !died {
 		t.Errorf("too few kills, or the control plane node was never powered off")
 	}
 	o.checkRotated(t, 2)

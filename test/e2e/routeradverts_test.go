@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 const (
@@ -114,7 +115,7 @@ func (f fixture) advertiseRouter(t testing.TB) {
 		for {
 			// Sending can fail while all machines are off, so continue after an error.
 			if err := unix.Sendto(socket, advert, 0, allNodes); err != nil {
-				t.Logf("sending a router advertisement: %v", err)
+				testlog.Printf(t, "sending a router advertisement: %v", err)
 			}
 			select {
 			case <-t.Context().Done():

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestSecondReference builds the cluster in docs/examples/standalone.yaml, without IPIP and IPVS, which the test
@@ -265,7 +266,8 @@ func (o operator) checkMemberLoss(t *testing.T, role, member string) {
 		}
 		return nil
 	}))
-	t.Logf("ten writes in a row succeeded %.0f s after the etcd %s lost power", time.Since(start).Seconds(), role)
+	testlog.Printf(t, "ten writes in a row succeeded %.0f s after the etcd %s lost power", time.Since(start).Seconds(),
+		role)
 	o.machines(t, "start", member)
 	o.planEmpty(t)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // uplink returns the name of this computer's network interface that leads to the machines.
@@ -60,7 +62,7 @@ func (o operator) trafficSince(t testing.TB, before traffic) (sent, share int64)
 func (o operator) checkSharing(t testing.TB, before traffic, applied output) {
 	t.Helper()
 	sent, share := o.trafficSince(t, before)
-	t.Logf("the workstation sent %d MB, and one host received %d MB", sent/1e6, share/1e6)
+	testlog.Printf(t, "the workstation sent %d MB, and one host received %d MB", sent/1e6, share/1e6)
 	if sent > 2*share {
 		t.Errorf("the workstation sent more than twice one host's share:\n%s", applied.stderr)
 	}
@@ -92,7 +94,7 @@ func BenchmarkUplink(b *testing.B) {
 				b.Fatalf("apply exits with %d:\n%s", r.code, r.stderr)
 			}
 			sent, share := o.trafficSince(b, before)
-			b.Logf("%s: %.0f s, %.0f MB from the workstation", name, took.Seconds(), float64(sent)/1e6)
+			testlog.Printf(b, "%s: %.0f s, %.0f MB from the workstation", name, took.Seconds(), float64(sent)/1e6)
 			times[name] = append(times[name], took)
 			megabytes[name+"-workstation-MB"] += float64(sent) / 1e6
 			megabytes[name+"-host-MB"] += float64(share) / 1e6

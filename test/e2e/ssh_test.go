@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestSSH connects to a real sshd: as each user, through a bastion, to a machine that loses power, and to a reinstalled
@@ -96,6 +97,6 @@ func TestSSH(t *testing.T) {
 	if _, err := d.Dial(t.Context(), target(0, "root")); !errors.As(err, &e) || e.Reason != ssh.HostKeyChanged {
 		t.Errorf("a machine that was reinstalled: %v", err)
 	} else {
-		t.Log(err)
+		testlog.Print(t, err)
 	}
 }

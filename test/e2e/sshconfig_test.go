@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // sshHome is a home directory, with two machines to connect to.
@@ -166,7 +167,7 @@ const whoAndWhere = "id -un; echo $SSH_CONNECTION | cut -d' ' -f1,3,4"
 func (h sshHome) whoAndWhere(t *testing.T, target ssh.Target) (string, error) {
 	d, err := ssh.NewDialer(ssh.Config{Home: h.dir, System: filepath.Join(h.dir, ".ssh"), Agent: ssh.NoAgent,
 		Passphrase: func(context.Context, string) ([]byte, error) { return []byte("sesame"), nil },
-		Notice:     func(m string) { t.Log(m) }})
+		Notice:     func(m string) { testlog.Print(t, m) }})
 	if err != nil {
 		return "", err
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // subnets is a cluster with the control plane node m1 and the worker m2 in one subnet, and the worker m3 in another. m4
@@ -85,7 +87,7 @@ func (s subnets) applyNetwork(t *testing.T, c *client, network string) {
 	c.begin()
 	start := time.Now()
 	s.staged(t)
-	t.Logf("%s: %.0f s; Service: %s", network, time.Since(start).Seconds(), c.end())
+	testlog.Printf(t, "%s: %.0f s; Service: %s", network, time.Since(start).Seconds(), c.end())
 	if _, failed := c.counts(); failed > 0 && !warned {
 		t.Errorf("%s: %d requests failed", network, failed)
 	}

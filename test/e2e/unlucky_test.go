@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // kills is the minimum number of agents, and of connections, that TestDisturbed kills.
@@ -93,14 +94,14 @@ func (o operator) killedWhen(t *testing.T, wanted func(event.Event) bool, args .
 	v, more := s.until(wanted)
 	if !more {
 		code := s.end()
-		t.Logf("the run ended by itself with exit code %d", code)
+		testlog.Printf(t, "the run ended by itself with exit code %d", code)
 		return &output{stderr: s.stderr.String(), code: code}
 	}
 	if err := s.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	_ = s.cmd.Wait() // it was killed
-	t.Logf("killed at %s: %s: %s: %s", v.Kind, v.Host, v.Step, v.Resource)
+	testlog.Printf(t, "killed at %s: %s: %s: %s", v.Kind, v.Host, v.Step, v.Resource)
 	return nil
 }
 
@@ -166,7 +167,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 		}
 	}
 	code := s.end()
-	t.Logf("%d agents and %d connections were killed in a run of %.0f s", agents, connections,
+	testlog.Printf(t, "%d agents and %d connections were killed in a run of %.0f s", agents, connections,
 		time.Since(start).Seconds())
 	if agents < kills || connections < kills {
 		t.Errorf("%d agents and %d connections were killed; want %d of each", agents, connections, kills)

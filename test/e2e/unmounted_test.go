@@ -3,6 +3,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // mountEtcdDisk gives m3 a separate disk for etcd. A bind mount stands in for it, because local machines cannot open
@@ -28,7 +30,7 @@ func (o operator) unmountedEtcdData(t *testing.T) {
 		{"etcd", "recover", "--from", "m3", "--yes", "--cluster", "e2e"}} {
 		r := o.run(t, args...)
 		said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
-		t.Logf("%s:\n%s%s", args[0], r.stdout, r.stderr)
+		testlog.Printf(t, "%s:\n%s%s", args[0], r.stdout, r.stderr)
 		if r.code == 0 || !strings.Contains(said, "/var/lib/etcd is not mounted") ||
 			!strings.Contains(said, `"mount /var/lib/etcd"`) {
 			t.Errorf("%s exits with %d; want a failure that names the mount", args[0], r.code)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // BenchmarkUpgrade compares a patch upgrade with one by a well-written kubeadm script. Both upgrade three control
@@ -30,7 +32,7 @@ func BenchmarkUpgrade(b *testing.B) {
 		o.must(b, "apply", "--yes", "--kubernetes", newer)
 		o.upgradedTo(b, newer)
 		ours = append(ours, time.Since(start))
-		b.Logf("kubewright: %.1f s\n%s", time.Since(start).Seconds(), o.must(b, "runs", "show"))
+		testlog.Printf(b, "kubewright: %.1f s\n%s", time.Since(start).Seconds(), o.must(b, "runs", "show"))
 
 		f.machines(b, "reset", "--all")
 		before.run(b)
@@ -40,7 +42,7 @@ func BenchmarkUpgrade(b *testing.B) {
 		o.upgradedTo(b, newer)
 		theirs = append(theirs, time.Since(start))
 		after.mark("all nodes ready")
-		b.Logf("kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(after.marks, "\n"))
+		testlog.Printf(b, "kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(after.marks, "\n"))
 	}
 	slices.Sort(ours)
 	slices.Sort(theirs)

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 var (
@@ -44,7 +46,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	f.machines(t, "up", "--count", "3")
 	o := newOperator(t, f, "")
 	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
-	t.Logf("network: %s", *upstreamNetwork)
+	testlog.Printf(t, "network: %s", *upstreamNetwork)
 	o.runUpstreamCases(t, cases, reasons, "-ginkgo.timeout=8m")
 }
 
@@ -82,12 +84,12 @@ func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[str
 		})
 	}
 	running.Wait()
-	t.Logf("%5.1fs  %d cases passed, %d failed", time.Since(start).Seconds(), passed.Load(), failed.Load())
+	testlog.Printf(t, "%5.1fs  %d cases passed, %d failed", time.Since(start).Seconds(), passed.Load(), failed.Load())
 	if ran := int(passed.Load() + failed.Load()); ran != len(cases) {
 		t.Errorf("%d cases ran; want %d", ran, len(cases))
 	}
 	if t.Failed() {
-		t.Log(o.kube(t, "-n kube-system get pods -o wide"))
+		testlog.Print(t, o.kube(t, "-n kube-system get pods -o wide"))
 	}
 }
 
@@ -179,12 +181,12 @@ func (o operator) upstreamCase(t *testing.T, c, reason, flags string) bool {
 	// The exit code is not enough, because it is also 0 for a skipped case.
 	switch {
 	case r.ExitCode == 0 && strings.Contains(r.Stdout, " 1 Passed | 0 Failed "):
-		t.Logf("%5.1fs  passed: %s", took, title)
+		testlog.Printf(t, "%5.1fs  passed: %s", took, title)
 		return true
 	case !strings.Contains(r.Stdout, " 0 Passed | 1 Failed "):
 		t.Fatalf("%5.1fs  NOT RUN: %s\nexit code %d\n%s", took, title, r.ExitCode, r.Stdout)
 	case reason != "":
-		t.Logf("%5.1fs  known failure: %s\n%s", took, title, reason)
+		testlog.Printf(t, "%5.1fs  known failure: %s\n%s", took, title, reason)
 	default:
 		t.Errorf("%5.1fs  FAILED: %s\n%s gives no reason for it\n%s", took, title, upstreamPage, r.Stdout)
 	}

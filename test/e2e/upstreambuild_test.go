@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // buildUpstream returns a directory with the binaries upstream and agnhost.
@@ -50,7 +52,7 @@ func compileUpstream(t *testing.T, command string, args ...string) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("compiling in test/upstream: %v\n%s", err, out)
 	}
-	t.Logf("%5.1fs  compiling %s in test/upstream", time.Since(start).Seconds(), args[len(args)-1])
+	testlog.Printf(t, "%5.1fs  compiling %s in test/upstream", time.Since(start).Seconds(), args[len(args)-1])
 }
 
 // upstreamLayer is a script that writes a tar archive of the tools that the cases run in Pods: Debian packages,
@@ -97,6 +99,7 @@ func upstreamImages(t *testing.T, bin string) string {
 	if err := tarball.MultiWriteToFile(filepath.Join(dir, "images.tar"), images); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%5.1fs  making an image of %d MB with %d names", time.Since(start).Seconds(), len(layer)/1e6, len(images))
+	testlog.Printf(t, "%5.1fs  making an image of %d MB with %d names", time.Since(start).Seconds(), len(layer)/1e6,
+		len(images))
 	return dir
 }

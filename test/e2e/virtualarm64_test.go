@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestArm64Boots builds the image of the emulated arm64 machine, and checks that the machine can serve as a host. It
@@ -105,7 +106,7 @@ func (o operator) startArm64(t *testing.T, image string) virtualMachine {
 // released timings, because the shorter ones do not suit an emulated host.
 func buildWithBothAgents(t *testing.T) string {
 	t.Helper()
-	t.Log("building kubewright with both agents")
+	testlog.Print(t, "building kubewright with both agents")
 	dir := t.TempDir()
 	if err := runMake("build", "AGENTS=amd64 arm64", "BIN="+dir); err != nil {
 		t.Fatal(err)
@@ -116,7 +117,7 @@ func buildWithBothAgents(t *testing.T) string {
 // arm64TestImage returns the archive of the test/testserver image for arm64.
 func arm64TestImage(t *testing.T) string {
 	t.Helper()
-	t.Log("building the test server for arm64")
+	testlog.Print(t, "building the test server for arm64")
 	return must(t, "env", "CGO_ENABLED=0", "GOARCH=arm64", "go", "run", "-trimpath", noDWARF,
 		"-exec=qemu-aarch64-static", "../testserver", "image")
 }
@@ -158,7 +159,7 @@ func (o operator) applyPatiently(t *testing.T) {
 		apply.Stdout = io.MultiWriter(&said, t.Output())
 		apply.Stderr = apply.Stdout
 		err := apply.Run()
-		t.Logf("%5.1fs  apply, attempt %d: error %v", time.Since(start).Seconds(), attempt, err)
+		testlog.Printf(t, "%5.1fs  apply, attempt %d: error %v", time.Since(start).Seconds(), attempt, err)
 		if err == nil {
 			return
 		}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestVirtualNode uses a worker with its own kernel to cover what local machines lack: swap, AppArmor, IPVS, a settable
@@ -71,7 +73,7 @@ func (o operator) applyWithVM(t *testing.T) {
 	t.Helper()
 	rolloutTimedOut := regexp.MustCompile(`still unhealthy after \S+: rollout`)
 	if r := o.run(t, "apply", "--yes"); rolloutTimedOut.MatchString(r.lastError()) {
-		t.Log(r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
+		testlog.Print(t, r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
 		o.must(t, "apply", "--yes")
 	} else if r.code != 0 {
 		// continue, because the later checks give more detail
@@ -114,7 +116,7 @@ func (vm virtualMachine) checkFacts(t *testing.T, facts []fact) {
 	for _, c := range facts {
 		r := vm.run(t, "cd /sys/fs/cgroup; "+c.command)
 		got := strings.Join(strings.Fields(r.stdout), " ")
-		t.Logf("%s: %s", c.what, got)
+		testlog.Printf(t, "%s: %s", c.what, got)
 		if got != c.want {
 			t.Errorf("%s: expected %s\n%s", c.what, c.want, r.stderr)
 		}
@@ -217,8 +219,8 @@ func (o operator) startVM(t *testing.T, image string, settings ...string) virtua
 	}()
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log("the end of the console:\n" + run(t, "tail", "-n", "150", console).stdout)
-			t.Log(vm.run(t, "systemctl --failed; crictl ps -a; journalctl -n 20 -u kubewright-*; "+
+			testlog.Print(t, "the end of the console:\n"+run(t, "tail", "-n", "150", console).stdout)
+			testlog.Print(t, vm.run(t, "systemctl --failed; crictl ps -a; journalctl -n 20 -u kubewright-*; "+
 				"journalctl -n 20 -u containerd; "+
 				"journalctl -n 40 -u kubelet; tail -n 8 /var/log/containers/*").stdout)
 		}
@@ -260,7 +262,7 @@ func (vm virtualMachine) await(t *testing.T, what, command string) {
 		}
 		return nil
 	})
-	t.Logf("%5.1fs  until %s", time.Since(start).Seconds(), what)
+	testlog.Printf(t, "%5.1fs  until %s", time.Since(start).Seconds(), what)
 }
 
 // clockError returns a lower bound of the virtual machine's clock offset, regardless of how long the query takes.

@@ -7,7 +7,7 @@ package repository
 // the tests of its parent directory.
 var layers = []string{
 	"test/* test/e2e/hosts tools/*",
-	"cmd/*",
+	"cmd/* test/e2e/testlog",
 	"cli cmd/kubewright/embedded",
 	"cli/* host/command",
 	"cli/cmdline",
