@@ -1,7 +1,25 @@
 #!/bin/sh
 # Builds a highly available cluster on five local test machines, deploys a web server, and simulates a power failure of
 # a control plane node. The cluster is left running. Its cluster file, kubeconfig and kubectl are in $DEMO_DIR.
+# "demo.sh announce" only checks the settings and prints how long the demo takes, before anything is compiled.
 set -eu
+bundle=${BUNDLE:-build}
+refuse() {
+	echo "Error: $*" >&2
+	exit 1
+}
+if [ "${1:-}" = announce ]; then
+	[ "$(id -u)" = 0 ] || refuse "the demo creates local machines, which needs root; run it as root"
+	case $bundle in
+	build)
+		echo "The first run compiles Kubernetes and takes 20 to 40 minutes on two cores; later runs take about 3."
+		echo 'To download the node software instead, run "make demo BUNDLE=pull".'
+		;;
+	pull) echo "The first run compiles Kubewright, and downloads about 1 GB of node software." ;;
+	*) [ -f "$bundle" ] || refuse "BUNDLE=$bundle: no such file; use build, pull, or a file from \"kubewright bundle export\"" ;;
+	esac
+	exit
+fi
 dir=${DEMO_DIR:-$HOME/kubewright-demo}
 mkdir -p "$dir/home/.ssh"
 set="--set ${DEMO_SET:-demo}"
@@ -17,9 +35,12 @@ end() {
 	tail -n "$lines" "$dir/said"
 }
 data=${XDG_DATA_HOME:-$HOME/.local/share}
+# A pulled or imported bundle gets its own store. It would replace a built one, or be ignored beside a newer one.
+[ "$bundle" = build ] || data=$dir/data
+export XDG_DATA_HOME="$data"
 kw() {
 	say "\$ kubewright $*"
-	XDG_DATA_HOME="$data" HOME="$dir/home" bin/kubewright "$@"
+	HOME="$dir/home" bin/kubewright "$@"
 }
 machines() {
 	say "\$ kubewright machines $*"
@@ -27,12 +48,17 @@ machines() {
 }
 on() { bin/kubewright machines $set ssh "$@"; }
 
-# The machines are created during the build, because the first time they need a root file system.
+# The machines are created while the bundle is prepared, because the first time they need a root file system.
 machines up --count 5 >"$dir/machines.log" 2>&1 &
 creating=$!
 failed=
-say "\$ kubewright bundle build"
-bin/kubewright bundle build || failed=yes
+case $bundle in
+build | pull) set -- "$bundle" ;;
+*) set -- import "$bundle" ;;
+esac
+say "\$ kubewright bundle $*"
+# shellcheck disable=SC2086 # a list of words
+bin/kubewright bundle "$@" ${BUNDLE_FLAGS:-} || failed=yes
 wait $creating || failed=yes
 cat "$dir/machines.log" >&2
 [ -z "$failed" ]
@@ -93,7 +119,7 @@ kubectl get pods --selector app=web
 machines start m3
 say "waiting until m3 is back"
 tries=0
-until XDG_DATA_HOME="$data" HOME="$dir/home" bin/kubewright status "$dir/cluster.yaml" >"$dir/said" 2>&1; do
+until HOME="$dir/home" bin/kubewright status "$dir/cluster.yaml" >"$dir/said" 2>&1; do
 	tries=$((tries + 1))
 	[ "$tries" -lt 100 ] || {
 		cat "$dir/said"

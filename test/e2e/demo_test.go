@@ -3,20 +3,60 @@ package e2e
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// TestDemo runs "make demo", and then every command that it suggests, as a user would: in one shell, on a terminal.
-func TestDemo(t *testing.T) {
+// makeDemo runs "make demo" with variables for make. It returns the commands that the demo suggests at its end.
+func makeDemo(t *testing.T, dir string, variables ...string) string {
+	t.Helper()
 	f := newFixture(t, "demo")
-	cmd := exec.Command("make", "-C", "../..", "demo")
-	cmd.Env = append(os.Environ(), "DEMO_SET="+f.Name(), "DEMO_DIR="+t.TempDir())
+	cmd := exec.Command("make", append([]string{"-C", "../..", "demo"}, variables...)...)
+	cmd.Env = append(os.Environ(), "DEMO_SET="+f.Name(), "DEMO_DIR="+dir)
 	said, err := cmd.CombinedOutput()
 	_, hints, up := strings.Cut(string(said), "The cluster is up. Try:\n")
 	if err != nil || !up {
 		t.Fatalf("make demo: %v\n%s", err, said)
 	}
+	return hints
+}
+
+// TestDemoWithoutBuilding runs the demo with an exported bundle, and with one that is pulled from local servers.
+func TestDemoWithoutBuilding(t *testing.T) {
+	built := showJSON(t)
+	// demoBundle runs the demo, and returns the digest of its bundle.
+	demoBundle := func(t *testing.T, variables ...string) string {
+		dir := t.TempDir()
+		makeDemo(t, dir, variables...)
+		if showJSON(t).Digest != built.Digest {
+			t.Error("the demo replaced the user's bundle")
+		}
+		return showJSON(t, "--store", filepath.Join(dir, "data/kubewright/bundles")).Digest
+	}
+	t.Run("file", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "my bundle.tar.zst")
+		mentions(t, run(t, "make", "-C", "../..", "demo", "BUNDLE="+file).stderr, file+": no such file")
+		must(t, kubewright, "bundle", "export", built.Kubernetes, "--file", file)
+		if got := demoBundle(t, "BUNDLE="+file); got != built.Digest {
+			t.Errorf("the demo used the bundle %s, want the exported %s", got, built.Digest)
+		}
+	})
+	t.Run("pull", func(t *testing.T) {
+		u := pulltest.New(t, repacked(t, built))
+		flags := strings.Join(pullFlags(u, u.URL), " ")
+		if demoBundle(t, "BUNDLE=pull", "BUNDLE_FLAGS="+flags) == built.Digest {
+			t.Error("the demo used the built bundle, not a pulled one")
+		}
+	})
+}
+
+// TestDemo runs "make demo", and then every command that it suggests, as a user would: in one shell, on a terminal.
+func TestDemo(t *testing.T) {
+	hints := makeDemo(t, t.TempDir())
 	exports := ""
 	ran := 0
 	for hint := range strings.Lines(hints) {
@@ -42,7 +82,7 @@ func TestDemo(t *testing.T) {
 		if err != nil {
 			t.Errorf("suggested command %q: %v\n%s", hint, err, out)
 		}
-		t.Logf("%s\n%s", hint, out)
+		testlog.Printf(t, "%s\n%s", hint, out)
 		ran++
 	}
 	if exports == "" || ran < 8 {
