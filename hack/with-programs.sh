@@ -5,4 +5,6 @@ dir=$(mktemp -d)
 trap 'rm -r "$dir"' EXIT
 version=$(bin/kubewright bundle list | awk 'NR == 2 {print $1}')
 bin/kubewright bundle unpack "$version" programs "$dir"
-go test -count=1 -tags=programs "$@" -programs "$dir/usr/local/bin"
+# With the Makefile's settings, the packages need not be compiled again.
+CGO_ENABLED=${CGO_ENABLED:-0} go test -trimpath -gcflags=all=-dwarf=false -vet=off -count=1 \
+	-tags=programs "$@" -programs "$dir/usr/local/bin"

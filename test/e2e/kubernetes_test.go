@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // kubectl is the command prefix that runs kubectl on a control plane with its admin.conf.
@@ -46,7 +47,7 @@ func (o operator) eventuallyOn(t testing.TB, machine, what, command, want string
 		}
 		return nil
 	})
-	t.Logf("%5.1fs  until %s", time.Since(start).Seconds(), what)
+	testlog.Printf(t, "%5.1fs  until %s", time.Since(start).Seconds(), what)
 }
 
 // containers returns the IDs of the running containers and Pods on a machine. The IDs change on a restart.
@@ -80,6 +81,17 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 // TestCluster covers the life cycle of a cluster on five fresh machines: creation, use, a no-op apply, manual changes,
 // a power failure, and reset.
 func TestCluster(t *testing.T) {
+	newest := versions(t)[0]
+	runClusterLifecycle(t, newest, newest)
+}
+
+// TestClusterAcrossPatches is TestCluster with a patch upgrade in the middle, which needs a second bundle.
+func TestClusterAcrossPatches(t *testing.T) {
+	older, newer := patches(t)
+	runClusterLifecycle(t, older, newer)
+}
+
+func runClusterLifecycle(t *testing.T, older, newer string) {
 	f := newFixture(t, "cluster")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
@@ -87,10 +99,11 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.must(t, "init", "--name", "e2e", "--from-machines", "--set", f.Name())
-	older, newer := patches(t)
 	o.runFileCommands(t)
 	o.runBundleCommands(t, newer)
-	o.setVersion(t, newer, older)
+	if older != newer {
+		o.setVersion(t, newer, older)
+	}
 	names := o.names(t)
 	before := map[string][]string{}
 	for _, m := range names {
@@ -122,7 +135,9 @@ func TestCluster(t *testing.T) {
 	}
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
-	o.changePatch(t, older, newer) // while the workloads are running
+	if older != newer {
+		o.changePatch(t, older, newer) // while the workloads are running
+	}
 	o.kube(t, "delete -f /root/workload.yaml --wait=false")
 	o.checkDrain(t)
 	o.checkUserAccess(t)
@@ -472,7 +487,7 @@ func (o operator) readyWith(t *testing.T, nodes int) {
 	}
 	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", fmt.Sprint(nodes))
 	o.planEmpty(t)
-	t.Logf("%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
+	testlog.Printf(t, "%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
 }
 
 // planEmpty waits until the plan is empty.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // patches returns the newest Kubernetes version with a bundle, and an older patch of the same minor version.
@@ -21,7 +22,7 @@ func patches(t testing.TB) (older, newer string) {
 			return v, all[0]
 		}
 	}
-	t.Fatalf("there are bundles of %q, but the test needs two patches of the newest minor version; \"make bundles\" builds them",
+	t.Fatalf("there are bundles of %q, but the test needs two patches of the newest minor version; run: make bundles ALSO=VERSION",
 		all)
 	return "", ""
 }
@@ -123,7 +124,7 @@ func TestUpgradeKilled(t *testing.T) {
 	o.setVersion(t, older, newer)
 	o.applyWithKills(t, seeded(t), 130)
 	of(newer)
-	t.Logf("to %s, killed over and over: API: %s", newer, writer.end())
+	testlog.Printf(t, "to %s, killed over and over: API: %s", newer, writer.end())
 
 	o.setVersion(t, newer, older)
 	writer.begin()
@@ -141,7 +142,7 @@ func TestUpgradeKilled(t *testing.T) {
 	f.machines(t, "start", "m2")
 	o.must(t, "apply", "--yes")
 	of(older)
-	t.Logf("back to %s, and m2 lost its power: API: %s", older, writer.end())
+	testlog.Printf(t, "back to %s, and m2 lost its power: API: %s", older, writer.end())
 	writer.stop()
 	if lost := writer.missing(t); len(lost) > 0 {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -20,33 +19,28 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found %d test files: %v", len(files), err)
 	}
-	declaredIn := map[string]string{}
+	declared := map[string]bool{}
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range regexp.MustCompile(`(?m)^func (Test[A-Z]\w*)\(t `).FindAllSubmatch(source, -1) {
-			declaredIn[string(m[1])] = strings.TrimPrefix(file, root+"/")
+			declared[string(m[1])] = true
 		}
 	}
-	// "make test" runs the first two. The others run inside a virtual machine and inside a benchmark.
+	// "make test-e2e" runs the first two. The others run inside a virtual machine and inside a benchmark.
 	for _, name := range []string{"TestApply", "TestCluster", "TestOwnKernel", "TestOwnSELinux", "TestOwnIPIP",
 		"TestPrepareHosts"} {
-		delete(declaredIn, name)
+		delete(declared, name)
 	}
 	for _, test := range c.Tests {
-		if test.Run == "" && !test.covers(declaredIn[test.Name]) {
-			t.Errorf("%s is not in test/e2e, or does not cover its own file %q", test.Name, declaredIn[test.Name])
+		if test.Run == "" && !declared[test.Name] {
+			t.Errorf("%s is not in test/e2e", test.Name)
 		}
-		delete(declaredIn, test.Name)
-		for _, path := range test.Covers {
-			if _, err := os.Stat(filepath.Join(root, path)); err != nil {
-				t.Errorf("%s covers %s, which is neither an area nor a path", test.Name, path)
-			}
-		}
+		delete(declared, test.Name)
 	}
-	for name := range declaredIn {
+	for name := range declared {
 		t.Errorf("%s never runs; add it to %s", name, catalogFile)
 	}
 	for _, setup := range []string{e2eSetup, programSetup, quickProgramSetup} {
@@ -61,43 +55,15 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 
 func TestInvalidCatalog(t *testing.T) {
 	for text, want := range map[string]string{
-		"tests: [{name: a, covers: [x]}, {name: a, covers: [x]}]": "listed twice",
-		"tests: [{name: a}]":                             "covers nothing",
-		"tests: [{name: ../a, covers: [x]}]":             "only letters",
-		"tests: [{name: a, covers: [x], needs: [vm]}]":   `needs "vm"`,
-		"tests:\n- {name: a, covers: [x], need: [vm]}":   "line 2",
-		"tests: [{name: a, covers: [x], timeout: long}]": "time.Duration",
+		"tests: [{name: a}, {name: a}]":     "listed twice",
+		"tests: [{name: a, bundle: old}]":   `needs "old"`,
+		"tests: [{name: ../a}]":             "only letters",
+		"tests: [{name: a, needs: [vm]}]":   `needs "vm"`,
+		"tests:\n- {name: a, need: [vm]}":   "line 2",
+		"tests: [{name: a, timeout: long}]": "time.Duration",
 	} {
 		if _, err := parseCatalog([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", text, err, want)
-		}
-	}
-}
-
-func TestCovers(t *testing.T) {
-	c, err := parseCatalog([]byte(`
-areas: {engine: [internal/engine/run]}
-tests:
-- {name: TestA, covers: [engine, test/e2e/a_test.go]}
-- {name: unit, run: "true", covers: [engine]}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, want := range map[string][]string{
-		"internal/engine/run/run.go":         {"TestA", "unit"},
-		"internal/engine/run/run_test.go":    {"unit"},
-		"internal/engine/run/testdata/a.txt": {"unit"},
-		"internal/runtime/run.go":            nil,
-		"test/e2e/a_test.go":                 {"TestA"},
-	} {
-		var got []string
-		for _, test := range c.Tests {
-			if test.covers(file) {
-				got = append(got, test.Name)
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s is covered by %q, want %q", file, got, want)
 		}
 	}
 }

@@ -9,11 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
-
-	"github.com/kubewright/kubewright/internal/machines"
 )
 
 // The setups that every end-to-end test needs. They build bin/e2e.test and one of the two programs.
@@ -28,17 +25,23 @@ const (
 // checkout is a temporary clone in which tests run.
 type checkout struct {
 	dir, commit string
-	setups      map[string]string
+	// journals is an absolute path outside the clone, which is removed after the run.
+	journals string
+	setups   map[string]string
 	// setupResults remembers the setups that have run, so that each runs once.
 	setupResults map[string]error
 }
 
 func newCheckout(ctx context.Context, repo repository, setups map[string]string) (*checkout, error) {
+	journals, err := filepath.Abs(repo.path(journalDir))
+	if err != nil {
+		return nil, err
+	}
 	dir, err := os.MkdirTemp("", "kubewright-long-")
 	if err != nil {
 		return nil, err
 	}
-	c := &checkout{dir: dir, setups: setups, setupResults: map[string]error{}}
+	c := &checkout{dir: dir, journals: journals, setups: setups, setupResults: map[string]error{}}
 	if c.commit, err = repo.cloneHead(ctx, dir); err != nil {
 		return nil, errors.Join(err, c.remove())
 	}
@@ -49,7 +52,7 @@ func (c *checkout) remove() error { return os.RemoveAll(c.dir) }
 
 // run runs a test after its setups. The duration excludes the setups.
 func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duration, error) {
-	needs, program := t.Needs, "bin/kubewright-quick"
+	needs, program := t.setups(), "bin/kubewright-quick"
 	switch {
 	case t.Run != "":
 	case t.RealTimes:
@@ -88,27 +91,14 @@ func (c *checkout) setUp(ctx context.Context, name string, log io.Writer) error 
 	return err
 }
 
-// runEndToEnd runs a function of test/e2e, and then removes the machines that a killed test has left behind.
+// runEndToEnd runs a function of test/e2e.
 func (c *checkout) runEndToEnd(ctx context.Context, t test, program string, log io.Writer) error {
 	cmd := c.command(ctx, log, filepath.Join(c.dir, "bin", "e2e.test"), "-test.v", "-test.run=^"+t.Name+"$",
-		"-test.timeout="+t.Timeout.String())
+		"-test.timeout="+t.Timeout.String(), "-journals="+c.journals)
 	cmd.Dir, cmd.Env = filepath.Join(c.dir, "test", "e2e"), append(os.Environ(), "KUBEWRIGHT="+program)
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	failure := cmd.Wait()
-
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-	// A test puts its process ID into the names of its sets, so these belong to no other run.
-	sets, err := filepath.Glob(filepath.Join(machines.DefaultStateDir, "e2e-*-"+strconv.Itoa(cmd.Process.Pid)))
-	for _, set := range sets {
-		down := c.command(ctx, log, program, "machines", "down", "--all", "--set", filepath.Base(set))
-		if downErr := down.Run(); downErr != nil {
-			err = errors.Join(err, fmt.Errorf("removing the machines of set %s: %w", filepath.Base(set), downErr))
-		}
-	}
-	return errors.Join(failure, err)
+	// On this signal, the test binary stops its programs and removes its machines.
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, cleanupTimeout
+	return cmd.Run()
 }
 
 // command returns a command that is killed with all its children when the context ends.

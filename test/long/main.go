@@ -1,8 +1,9 @@
 // Command long runs the long tests that test/long.yaml lists, and records the results in test/passed.tsv. The Makefile
 // calls it from the root of the repository. See docs/development/long-tests.md.
 //
-//	long status          print which tests are failed, stale and current
-//	long stale MINUTES   run the most urgent tests that fit into a time budget
+//	long status          print the failures, and the age of each pass
+//	long gate            run the gate's tests that have not passed with this code
+//	long stale MINUTES   run the failed tests and then the oldest, within a time budget
 //	long run [TEST...]   run the named tests, or all
 package main
 
@@ -40,28 +41,33 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 	if err != nil {
 		return err
 	}
-	changes, err := repo.changesSince(ctx, rows)
+	commits, err := repo.describeCommits(ctx, rows)
 	if err != nil {
 		return err
 	}
-	tests := byUrgency(assess(list.Tests, rows, changes))
+	tests := assess(list.Tests, rows, commits)
 	r := runner{repo: repo, catalog: list, out: out}
 	switch {
 	case len(args) == 1 && args[0] == "status":
-		return printStatus(out, tests)
+		return printStatus(out, tests, time.Now())
+	case len(args) == 1 && args[0] == "gate":
+		done, left := selectGate(tests)
+		fmt.Fprintln(out, gateProgress(done, left))
+		return r.run(ctx, left)
 	case len(args) == 2 && args[0] == "stale":
 		minutes, err := strconv.Atoi(args[1])
 		if err != nil || minutes < 1 || minutes > maxMinutes {
 			return fmt.Errorf("MINUTES is %q; use a number from 1 to %d", args[1], maxMinutes)
 		}
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(minutes)*time.Minute)
+		budget := time.Duration(minutes) * time.Minute
+		ctx, cancel := context.WithTimeout(ctx, budget)
 		defer cancel()
-		return r.run(ctx, tests)
+		return r.run(ctx, selectWithin(tests, budget))
 	case len(args) > 0 && args[0] == "run":
 		if tests, err = selectNamed(tests, args[1:]); err != nil {
 			return err
 		}
 		return r.run(ctx, tests)
 	}
-	return errors.New("usage: long status | long stale MINUTES | long run [TEST...]")
+	return errors.New("usage: long status | long gate | long stale MINUTES | long run [TEST...]")
 }

@@ -26,6 +26,7 @@ type row struct {
 	duration time.Duration
 }
 
+func (r row) failed() bool { return r.commit == failedMark }
 func (r row) passed() bool { return r.commit != failedMark && r.commit != neverMark }
 
 // record holds the rows of test/passed.tsv by test name.

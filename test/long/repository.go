@@ -26,12 +26,19 @@ func (r repository) git(ctx context.Context, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// changesSince returns what changed since each commit in rows. It omits commits that the repository does not contain,
-// such as those that a rebase replaced.
-func (r repository) changesSince(ctx context.Context, rows record) (map[string]change, error) {
-	changes := map[string]change{}
+// commitInfo describes a commit at which a test passed.
+type commitInfo struct {
+	committed time.Time
+	// sameCode is set if HEAD differs from the commit at most in the record, in Markdown pages and in their pictures.
+	sameCode bool
+}
+
+// describeCommits describes each commit in rows. It omits commits that the repository does not contain, such as those
+// that a rebase replaced.
+func (r repository) describeCommits(ctx context.Context, rows record) (map[string]commitInfo, error) {
+	commits := map[string]commitInfo{}
 	for _, row := range rows {
-		if _, done := changes[row.commit]; done || !row.passed() {
+		if _, done := commits[row.commit]; done || !row.passed() {
 			continue
 		}
 		date, err := r.git(ctx, "log", "-1", "--ignore-missing", "--format=%cI", row.commit)
@@ -45,13 +52,14 @@ func (r repository) changesSince(ctx context.Context, rows record) (map[string]c
 		if err != nil {
 			return nil, fmt.Errorf("reading the date of commit %s: %w", row.commit, err)
 		}
-		files, err := r.git(ctx, "diff", "--name-only", "--no-renames", "-z", row.commit, "HEAD")
+		files, err := r.git(ctx, "diff", "--name-only", "--no-renames", row.commit, "HEAD", "--",
+			":!"+recordFile, ":!*.md", ":!docs/pictures")
 		if err != nil {
 			return nil, err
 		}
-		changes[row.commit] = change{committed, strings.FieldsFunc(files, func(c rune) bool { return c == 0 })}
+		commits[row.commit] = commitInfo{committed, files == ""}
 	}
-	return changes, nil
+	return commits, nil
 }
 
 // hasUncommittedChanges reports whether the work tree differs from HEAD, apart from the record.

@@ -14,8 +14,11 @@ import (
 const (
 	// logDir holds the output of the last run of each test.
 	logDir = "bin/long"
-	// failureLines is the number of lines that are printed from the log of a failed test.
-	failureLines = 30
+	// journalDir holds the journals of the machines of failed tests.
+	journalDir = "bin/journals"
+	// failureLines is the number of lines that are printed from the log of a failed test. They include the
+	// first failure, which an end-to-end test repeats last.
+	failureLines = 50
 )
 
 // runner runs tests one at a time, because two clusters on one computer starve each other's etcd.
@@ -50,8 +53,8 @@ func (r runner) run(ctx context.Context, tests []assessment) (err error) {
 
 	var s summary
 	start := time.Now()
-	for _, t := range tests {
-		if deadline, limited := ctx.Deadline(); ctx.Err() != nil || limited && !t.fits(time.Until(deadline)) {
+	for _, t := range runOrder(tests) {
+		if deadline, limited := ctx.Deadline(); ctx.Err() != nil || limited && t.expectedTime() > time.Until(deadline) {
 			s.notRun = append(s.notRun, t.Name)
 			continue
 		}

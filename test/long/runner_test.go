@@ -81,14 +81,14 @@ func TestRunsAreRecorded(t *testing.T) {
 	p := newProject(t, `
 setups: {once: mkdir made, broken: "false"}
 tests:
-- {name: a, run: "cat a; grep -q good a", needs: [once], covers: [a]}
-- {name: b, run: grep -q good b, needs: [once], covers: [b]}
-- {name: c, run: "true", needs: [broken], covers: [c]}`)
+- {name: a, run: "cat a; grep -q good a", needs: [once]}
+- {name: b, run: grep -q good b, bundle: once}
+- {name: c, run: "true", needs: [broken]}`)
 	p.write("a", "this is bad\n")
 	p.write("b", "good")
 	first := p.commit()
-	p.expect("status", true, "has never run.*0 failed, 3 stale, 0 current")
-	p.expect("run", false, "FAIL  a.*this is bad.*PASS  b.*setup broken failed.*1 passed, 2 failed.*failed: a c")
+	p.expect("status", true, "NEVER.*0 failed, 3 never run, 0 passed")
+	p.expect("run", false, "FAIL  a.*this is bad.*setup broken failed.*PASS  b.*1 passed, 2 failed.*failed: a c")
 	p.expectCommits(map[string]string{"a": failedMark, "b": first, "c": failedMark})
 
 	// An uncommitted fix must not be recorded as a pass of the commit.
@@ -98,20 +98,41 @@ tests:
 	p.expect("run a", true, "PASS  a")
 	p.expectCommits(map[string]string{"a": second, "b": first})
 
-	p.write("b", "still good")
-	p.commit()
-	p.expect("status", true, `failed +c .*stale +b .* b changed since `+first+`.*current +a `)
-	p.expect("stale 60", false, "RUN   c.*RUN   b.*RUN   a")
+	p.expect("status", true, `\nc .*FAILED.*\nb [^\n]*`+first+` +0 hours.*1 failed, 0 never run, 2 passed`)
+	p.expect("stale 60", false, "RUN   c.*RUN .*RUN .*2 passed, 1 failed")
 	p.expect("run d", false, `no test "d"`)
 	p.expect("stale 0", false, "use a number")
 }
 
+func TestGateResumesUntilCodeChanges(t *testing.T) {
+	fixed := filepath.Join(t.TempDir(), "fixed")
+	p := newProject(t, `tests:
+- {name: a, run: "true", gate: true}
+- {name: b, run: test -e `+fixed+`, gate: true}
+- {name: c, run: "false"}`)
+	first := p.commit()
+	p.expect("gate", false, "0 of the gate's 2 tests.*1 passed, 1 failed")
+
+	if err := os.WriteFile(fixed, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	p.write("docs/page.md", "text")
+	second := p.commit()
+	p.expect("gate", true, "1 of the gate's 2 tests.*1 passed, 0 failed")
+	p.expectCommits(map[string]string{"a": first, "b": second, "c": neverMark})
+	p.expect("gate", true, "All tests of the gate have passed.*0 passed")
+
+	p.write("docs/examples/cluster.yaml", "text")
+	p.commit()
+	p.expect("gate", true, "0 of the gate's 2 tests.*2 passed")
+}
+
 func TestBudgetSkipsLongTests(t *testing.T) {
-	p := newProject(t, `tests: [{name: slow, run: "false", covers: [a]}, {name: fast, run: "true", covers: [a]}]`)
+	p := newProject(t, `tests: [{name: slow, run: "false"}, {name: fast, run: "true"}]`)
 	p.write(recordFile, "slow\t0123456789ab\t601\nfast\t0123456789ab\t5\n")
 	commit := p.commit()
 	p.expect("status", true, "not in this repository")
-	p.expect("stale 10", true, "1 passed, 0 failed, 1 not run")
+	p.expect("stale 10", true, "1 passed, 0 failed")
 	p.expectCommits(map[string]string{"slow": "0123456789ab", "fast": commit})
 }
 
@@ -139,7 +160,7 @@ func (c cancelOnRun) Write(b []byte) (int, error) {
 }
 
 func TestInterruptedTestKeepsItsRow(t *testing.T) {
-	p := newProject(t, `tests: [{name: a, run: sleep 600, covers: [a]}]`)
+	p := newProject(t, `tests: [{name: a, run: sleep 600}]`)
 	p.write(recordFile, "a\t0123456789ab\t5\n")
 	p.commit()
 	ctx, cancel := context.WithCancel(t.Context())
