@@ -11,7 +11,7 @@ BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev patchel
 TEST_PACKAGES = curl openssl skopeo
 
 # Additional packages for the demo.
-DEMO_PACKAGES = curl
+DEMO_PACKAGES = ca-certificates curl
 
 # The tools that the benchmarks compare Kubewright with.
 BENCH_PACKAGES = ansible-core skopeo
@@ -19,11 +19,12 @@ BENCH_PACKAGES = ansible-core skopeo
 # The directories in distro that contain our own Go code.
 OWN_MODULES = calico etcd/diskpriority traefik/httpauth
 
-# The versions of Kubernetes that the tests use, one patch apart. test/long.yaml names the older minor versions.
-VERSIONS = v1.37.1 v1.37.3
+# The versions of Kubernetes that the benchmarks of upgrades start from.
+BENCH_VERSIONS = v1.37.1 v1.36.8
 
-# The version that the benchmark of a minor upgrade starts from.
-OLDER_VERSION = v1.36.8
+# The packages with unit tests, and further flags for "go test".
+PACKAGES = ./api/... ./cmd/... ./internal/... ./test/e2e/testlog ./test/long ./test/repository ./test/testserver ./tools/...
+FLAGS =
 
 # Building, linting and testing with the same settings compiles each package only once. Bundles and test/e2e use them
 # too. The programs are stripped, so debug information would only slow the compiler down.
@@ -38,7 +39,7 @@ MINUTES ?= 60
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "%-12s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-12s %s\n", $$1, $$2}' Makefile
 
 # The end-to-end tests set BIN to build their own copies of the programs.
 BIN = bin
@@ -90,34 +91,59 @@ install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
 	install -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
 
 .PHONY: bundles
-bundles: bundle-packages build ## build the bundles that tests use, if they changed; WITH=calico,docker adds components to the newest
-	@for v in $(VERSIONS); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --kubernetes $$v || exit; done
-	$(if $(WITH),$(GC) bin/kubewright bundle build --with $(WITH))
+bundles: bundle-packages build ## build the newest bundle, if it changed; WITH=calico,docker adds components to it, and ALSO=v1.36.8 builds other versions
+	$(GC) bin/kubewright bundle build $(if $(WITH),--with $(WITH))
+	@for v in $(ALSO); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --kubernetes $$v || exit; done
+
+# The source of the demo's node software: build, pull, or a file from "kubewright bundle export". BUNDLE_FLAGS are
+# passed to the bundle command, for example to name mirrors.
+BUNDLE ?= build
 
 .PHONY: demo
-demo: demo-packages build ## bring up a highly available cluster on five local machines, and use it
+demo: ## bring up a highly available cluster on five local machines, and use it (root); BUNDLE=pull or BUNDLE=FILE compiles no Kubernetes
+	@hack/demo.sh announce
+	@$(GC) $(MAKE) --no-print-directory demo-packages build
 	$(GOBUILD) -o bin/testserver ./test/testserver
 	@$(GC) hack/demo.sh
 
+.PHONY: check
+check: vet ## check an edit quickly: formatting, vet, and the unit tests with -short
+	$(GOENV) $(GO) test -vet=off -short $(PACKAGES) $(FLAGS)
+
 .PHONY: test
-test: test-packages build lint bundles test-unit ## run the tests that every change must pass (root)
-	$(GOENV) $(GO) test ./internal/cluster/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
-	@for m in $(OWN_MODULES); do $(GO) test -C distro/$$m ./... || exit; done
-	$(GOENV) $(GO) test -count=1 -timeout $(E2E_TIMEOUT) $(E2E_FLAGS) ./test/e2e -run '^(TestApply|TestCluster)$$'
+test: ## run all unit tests, or PACKAGES=./internal/cli FLAGS="-run TestHelp"
+	$(GOENV) $(GO) test -vet=off -timeout 30m $(PACKAGES) $(FLAGS)
 
 .PHONY: test-unit
-test-unit: ## run the tests that need no machines
-	$(GOENV) $(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... ./test/long ./test/repository ./tools/...
+test-unit: test
+
+# The packages with tests that are skipped without root or without a Debian package.
+PRIVILEGED = $(sort $(dir $(shell grep -rlE 't\.Skipf?[^A-Za-z]' --include='*_test.go' ./internal)))
+
+.PHONY: test-e2e
+test-e2e: test-packages bundles test-settings ## create and operate a cluster on local machines (root)
+	$(MAKE) --no-print-directory test PACKAGES="$(PRIVILEGED)"
+	@for m in $(OWN_MODULES); do $(GOENV) $(GO) test -C distro/$$m -vet=off ./... || exit; done
+	$(GOENV) $(GO) test -vet=off -v -count=1 -timeout $(E2E_TIMEOUT) ./test/e2e -run '^(TestApply|TestCluster)$$' $(E2E_FLAGS)
+
+# Checks that the programs of every stored bundle accept the flags that Kubewright gives them.
+.PHONY: test-settings
+test-settings: bundles
+	$(GOENV) $(GO) test -vet=off ./internal/cluster/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 
 bin/long-tests: $(wildcard test/long/*.go)
 	$(GOENV) $(GO) build -o $@ ./test/long
 
 .PHONY: test-status
-test-status: bin/long-tests ## print which long tests are failed, stale and current
+test-status: bin/long-tests ## print which long tests failed, and the age of each pass
 	@bin/long-tests status
 
+.PHONY: test-gate
+test-gate: bin/long-tests ## run the long tests that a release must pass; resumes while the code is unchanged (root)
+	@bin/long-tests gate
+
 .PHONY: test-stale
-test-stale: bin/long-tests ## run failed, then stale, then the oldest long tests for at most MINUTES=60 (root)
+test-stale: bin/long-tests ## run the failed and then the oldest long tests for at most MINUTES=60 (root)
 	@bin/long-tests stale $(MINUTES)
 
 .PHONY: test-long
@@ -127,21 +153,24 @@ test-long: bin/long-tests ## run all long tests, or TESTS='TestA TestB' (root)
 .PHONY: bench
 bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines to SSH, back to fresh, down; host preparation, also by Ansible; clusters, also by kubeadm
 	$(GO) test -run='^$$' -bench=. -benchtime=1x -count=1 -timeout 60m ./internal/operation
-	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
+	$(MAKE) bundles ALSO="$(BENCH_VERSIONS)"
 	$(GO) test -run='^$$' -bench=. -benchtime=5x -count=1 -timeout 480m ./test/e2e
 
 .PHONY: pictures
 pictures: build ## draw docs/pictures/{plan,apply,status}.svg again, of what they show of a running cluster: make pictures CLUSTER=DIR/cluster.yaml applies it
 	@tools/pictures/pictures.sh "$(CLUSTER)"
 
-.PHONY: lint
-lint: ## formatting, vet, linters, and compiling for macOS and arm64
+.PHONY: vet
+vet:
 	@test -z "$$(gofmt -l .)" || { echo "not formatted; run gofmt -w on:"; gofmt -l .; exit 1; }
 	$(GOENV) $(GO) vet -tags=ownkernel,programs ./...
+
+.PHONY: lint
+lint: vet ## formatting, vet, linters, and compiling for macOS and arm64
 	$(GOENV) $(GO) vet -tags=quick ./internal/cluster/timing
 	$(GOENV) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright
 	$(GOENV) GOOS=linux GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright ./cmd/kubewright-agent
-	@for m in $(OWN_MODULES); do $(GO) vet -C distro/$$m ./... || exit; done
+	@for m in $(OWN_MODULES); do $(GOENV) $(GO) vet -C distro/$$m ./... || exit; done
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod staticcheck -tags=ownkernel,programs ./...
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod errcheck -tags=ownkernel,programs -exclude tools/lint/errcheck.txt ./...
 	$(GOENV) $(GO) tool -modfile=tools/lint/go.mod actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
@@ -160,7 +189,7 @@ test-packages:
 
 .PHONY: demo-packages
 demo-packages:
-	@hack/install-packages.sh $(MACHINE_PACKAGES) $(BUNDLE_PACKAGES) $(DEMO_PACKAGES)
+	@hack/install-packages.sh $(MACHINE_PACKAGES) $(if $(filter build,$(BUNDLE)),$(BUNDLE_PACKAGES)) $(DEMO_PACKAGES)
 
 .PHONY: bench-packages
 bench-packages:

@@ -22,6 +22,9 @@ func TestPathsThroughARouter(t *testing.T) {
 		}
 		return
 	}
+	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
+		t.Skip("creating network namespaces requires root and iproute2")
+	}
 	name := func(what string) string { return fmt.Sprintf("kw-measure-%d-%s", os.Getpid(), what) }
 	ip := func(args string) {
 		t.Helper()
