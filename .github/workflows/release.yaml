@@ -1,8 +1,4 @@
 # Publishes a release when a version tag is pushed.
-#
-# This workflow does not run "make test". That target boots systemd containers as root on Debian 12 and compiles
-# Kubernetes, which has never been tried on GitHub's runners. Run it on the commit before you tag it. The job "check"
-# repeats the parts that need no machines.
 name: release
 
 on:
@@ -18,16 +14,10 @@ defaults:
 
 jobs:
   check:
-    runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm # some tests download packages with Debian's apt
-    timeout-minutes: 90
-    env:
-      GOTOOLCHAIN: auto
-    steps:
-      - uses: actions/checkout@v5
-        with: {fetch-depth: 0, persist-credentials: false}
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make test-packages lint test-unit
+    uses: ./.github/workflows/check.yaml
+
+  weekly:
+    uses: ./.github/workflows/weekly.yaml
 
   build:
     runs-on: ubuntu-24.04
@@ -71,12 +61,13 @@ jobs:
           tar -xzf dist/kubewright_*_"$PROGRAM".tar.gz kubewright
           versions=$(./kubewright version --output json | jq -er '.kubernetes[]')
           for version in $versions; do
-            ./kubewright bundle pull --kubernetes "$version" --platform "$PLATFORM" --with calico,registry
+            ./kubewright bundle pull --kubernetes "$version" --platform "$PLATFORM" \
+              --with calico,helm,local-storage,metallb,registry,traefik
           done
           ./kubewright bundle verify
 
   publish:
-    needs: [check, pull]
+    needs: [check, weekly, pull]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
