@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -20,7 +19,6 @@ import (
 
 func newApply(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, lockFirst: true}
-	var consent nameConfirmation
 	var full bool
 	c := &cobra.Command{
 		Use:   "apply [FILE]",
@@ -42,11 +40,16 @@ exits with 1.
 
 Some destructive plans are refused, because they usually come from the wrong cluster file. If the refusal mentions
 --force, that flag overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster
-name (in scripts, pass --yes and --cluster NAME). --force has no other effect.
+name (in scripts, pass --yes and --cluster NAME).
+
+Before it removes a host, a chart or a CustomResourceDefinition, apply backs up etcd. If that fails, it stops, unless
+you pass --force or it removes only unreachable hosts. While deletionProtection is on, removing a host, chart, manifest
+or add-on needs the cluster name, even with --yes or a saved plan.
 
 On a terminal, apply shows the progress of each host, with failures above. If the hosts do not fit on the screen, it
 shows totals and the most relevant hosts. Without a terminal, it prints a line whenever a step starts, waits or
-ends. With --output json, it prints one line for each event. Each run is recorded: see "kubewright runs".
+ends. With --output json, it prints one line for each event, including warnings.
+Each run is recorded: see "kubewright runs".
 
 Only one run can change a cluster at a time. A second run waits, and shows who holds the locks.
 
@@ -57,37 +60,35 @@ resume.`,
 			"  kubewright apply prod.yaml --force --yes --cluster prod",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if !f.force && consent.name != "" {
-				return cmdline.Usagef("--cluster requires --force")
-			}
 			in, err := readInput(c, args, true)
 			if err != nil {
 				return err
 			}
-			if f.force {
-				err = consent.check(c, f.output)
-			} else if !consent.yes && in.saved == nil {
+			if f.force || f.consent.name != "" {
+				err = f.consent.check(c, f.output)
+			} else if !f.consent.yes && in.saved == nil {
 				err = requireInteractive(c, f.output)
 			}
 			if err != nil {
 				return err
 			}
-			return apply(c, f, in, consent, full)
+			return apply(c, f, in, full)
 		},
 	}
 	f.add(c, "o")
-	c.Flags().BoolVarP(&consent.yes, "yes", "y", false,
+	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false,
 		"do not ask for confirmation; with --force, also requires --cluster")
 	c.Flags().BoolVar(&f.force, "force", false,
 		"apply a plan that was refused as destructive; asks you to type the cluster name")
-	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm --force together with --yes")
+	c.Flags().StringVar(&f.consent.name, "cluster", "",
+		"cluster name, to confirm together with --yes; for --force and deletionProtection")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	f.addLockTimeout(c)
 	return c
 }
 
 // apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
-func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation, full bool) error {
+func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	start := time.Now()
 	f.fetchCharts = true
 	w, err := f.open(c, in, "apply")
@@ -95,12 +96,6 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		return err
 	}
 	defer w.Close()
-	if f.force {
-		if err := consent.checkName(in.name, w.cluster.Name); err != nil {
-			w.end(err)
-			return err
-		}
-	}
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
@@ -115,7 +110,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent nameConfirmation
 		if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
 			return err
 		}
-		return confirmPlan(c, p, consent, in.saved != nil, w.cluster.Name)
+		return confirmPlan(c, p, f.consent, in.saved != nil, w.cluster.Name)
 	})
 	var ingress *status.IngressStatus
 	if err == nil {
@@ -189,7 +184,7 @@ func onlyBlocked(e *engine.IncompleteError) bool {
 // confirmed, except for the losses that --force accepts.
 func confirmPlan(c *cobra.Command, p *plan.Plan, consent nameConfirmation, saved bool, cluster string) error {
 	switch {
-	case p.Counts().Hosts == 0:
+	case p.Counts().Hosts == 0, p.Protected: // the engine calls confirmRemovals next
 		return nil
 	case len(p.Overridden()) > 0:
 		return consent.ask(c, cluster)

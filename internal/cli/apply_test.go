@@ -30,8 +30,7 @@ func TestApplyWantsConsent(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "cannot prompt in a non-interactive run: pass --yes"},
 		{"--output json", "cannot prompt with --output json: pass --yes"},
-		{"--yes --cluster prod", "--cluster requires --force"},
-		{"--cluster prod", "--cluster requires --force"},
+		{"--cluster prod", "pass both --yes and --cluster NAME"},
 		{"--force", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},
 		{"--force --output json", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},
 		{"--force --yes", "pass both --yes and --cluster NAME"},
@@ -192,6 +191,7 @@ func TestAgree(t *testing.T) {
 		{name: "yes", p: usual, typed: "y", asked: yesNo},
 		{name: "no", p: usual, typed: "prod", asked: yesNo, want: engine.ErrDeclined},
 		{name: "confirmed by flags", p: usual, consent: nameConfirmation{yes: true, name: "prod"}},
+		{name: "protected: the name is asked for instead", p: &plan.Plan{Steps: usual.Steps, Protected: true}},
 		{name: "saved", p: usual, saved: true},
 		{name: "overridden: name typed", p: forced, typed: "prod", asked: named},
 		{name: "overridden: yes is not enough", p: forced, typed: "yes", asked: named, want: engine.ErrDeclined},

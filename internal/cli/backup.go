@@ -158,7 +158,7 @@ that it is intact.`,
 				}
 				w.Close()
 				for _, warning := range warnings {
-					fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
+					warningsOf(c).warn(warning)
 				}
 				return f.printResult(c, i, true, func(out io.Writer) error {
 					_, err := fmt.Fprintf(out,

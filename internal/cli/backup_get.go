@@ -38,7 +38,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 			}
 			w.Close()
 			if k.Verdict != backup.Verified {
-				fmt.Fprintf(c.ErrOrStderr(), "Warning: backup %s is %s\n", k.Name, k.Verdict)
+				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", k.Name, k.Verdict))
 			}
 			return f.printResult(c, i, true, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, ui.Bytes(i.Size))

@@ -88,13 +88,13 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 	collection, err := content.Collect(c.Context(), store, o)
 	line.End()
 	for _, warning := range warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
+		warningsOf(c).warn(warning)
 	}
 	switch {
 	case err != nil:
 		return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
 	case f.output == "json":
-		return report.JSON(c.OutOrStdout(), collection)
+		return printJSON(c, collection)
 	}
 	return report.Collected(c.OutOrStdout(), collection)
 }
@@ -133,7 +133,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	loaded, err := cluster.Load(c.Context(),
 		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts}, in.dir)
 	if err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "Warning: continuing without these settings of %s:\n%v\n", in.name, err)
+		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}
 	o.Cluster, o.Kubernetes, o.HideValues = spec.Name, spec.KubernetesVersion, helm.HideValues
 	o.Registries, o.Applications = loaded.Registries, loaded.Applications
@@ -148,7 +148,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 func (f *clusterFlags) prepareApplications(c *cobra.Command, desired *cluster.Cluster, store *bundle.Store,
 	file string) {
 	p := content.Preparation{Store: store, Command: store.CollectCommand(file),
-		Warn: func(message string) { fmt.Fprintln(c.ErrOrStderr(), "Warning:", message) }}
+		Warn: warningsOf(c).warn}
 	if f.fetchCharts {
 		p.Fetch = content.FetchTimeout
 	}

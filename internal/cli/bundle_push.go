@@ -17,7 +17,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/limited"
-	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -107,13 +106,13 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	err = push.Bundles(c.Context(), store, bundles, to, done)
 	if ofBundles := len(images); err == nil {
 		err = push.Collections(c.Context(), store, collections, f.platform, to, images, done,
-			func(message string) { fmt.Fprintln(c.ErrOrStderr(), "Warning:", message) })
+			warningsOf(c).warn)
 		if f.collected = len(images) - ofBundles; f.spec != nil {
 			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[ofBundles:]))
 		}
 	}
 	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning: the tags now have only linux/amd64, because these credentials cannot "+
+		warningsOf(c).warn("the tags now have only linux/amd64, because these credentials cannot " +
 			"read them. To keep other platforms, push with permission to pull.")
 	}
 	switch {
@@ -128,7 +127,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	case err != nil:
 		return err
 	case f.output == "json":
-		return report.JSON(c.OutOrStdout(), map[string]any{"images": images, "mirror": to.Mirror()})
+		return printJSON(c, map[string]any{"images": images, "mirror": to.Mirror()})
 	}
 	advise(c.OutOrStdout(), to, images)
 	return nil

@@ -21,6 +21,8 @@ type clusterFlags struct {
 	acceptNewHostKeys bool
 	lockTimeout       time.Duration
 	force             bool // force allows destructive changes that would otherwise be refused.
+	// consent holds --yes and --cluster, for the commands that can remove something.
+	consent nameConfirmation
 	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
 	changes bool
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
@@ -63,6 +65,12 @@ func (f *clusterFlags) addAccept(c *cobra.Command) {
 		"trust unknown host keys; changed keys are still refused")
 }
 
+// addClusterName adds --cluster to a command that deletion protection can stop.
+func (f *clusterFlags) addClusterName(c *cobra.Command) {
+	c.Flags().StringVar(&f.consent.name, "cluster", "",
+		"cluster name, to confirm together with --yes if deletionProtection is on")
+}
+
 // addLockTimeout adds --lock-timeout, and marks the command as one that changes hosts.
 func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 	f.changes = true
@@ -75,7 +83,7 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, show func(io.Writer) error) error {
 	var err error
 	if f.output == "json" {
-		err = report.JSON(c.OutOrStdout(), result)
+		err = printJSON(c, result)
 	} else {
 		err = report.Printable(c.OutOrStdout(), show)
 	}

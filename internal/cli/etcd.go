@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -69,14 +70,9 @@ command again.`,
 			err = operation.RecoverEtcd(c.Context(), w.Session, bundle.NewSet(w.bundle, w.apply.Bundles...), of, from,
 				func(r operation.EtcdRecovery) error {
 					unreachable = r.Unreachable
-					w.view.Pause()
-					defer w.view.Resume()
-					if f.output == "text" {
-						if err := report.RecoveryPreview(c.OutOrStdout(), r); err != nil {
-							return err
-						}
-					}
-					return consent.ask(c, w.cluster.Name)
+					return w.confirmPreview(c, f.output, func(out io.Writer) error {
+						return report.RecoveryPreview(out, r)
+					})
 				})
 			w.end(err)
 			w.Close()

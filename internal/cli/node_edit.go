@@ -17,10 +17,10 @@ import (
 
 // nodeEdit implements the commands that edit the cluster file and optionally apply it.
 type nodeEdit struct {
-	f                *clusterFlags
-	file             *string
-	apply, yes, full bool
-	plans            bool // plans is true if the command shows the plan when --apply is not given.
+	f           *clusterFlags
+	file        *string
+	apply, full bool
+	plans       bool // plans is true if the command shows the plan when --apply is not given.
 }
 
 func newNodeEdit(deps dependencies, file *string) *nodeEdit {
@@ -30,13 +30,14 @@ func newNodeEdit(deps dependencies, file *string) *nodeEdit {
 func (e *nodeEdit) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.apply, "apply", false,
 		"also run \"kubewright apply\"; the file stays changed even if apply fails or you decline it")
-	c.Flags().BoolVarP(&e.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
+	c.Flags().BoolVarP(&e.f.consent.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
 	full := "show complete file diffs, and all notes"
 	if !e.plans {
 		full = "with --apply: " + full
 	}
 	c.Flags().BoolVar(&e.full, "full", false, full)
 	e.f.add(c, "o")
+	e.f.addClusterName(c)
 	e.f.addLockTimeout(c)
 }
 
@@ -61,14 +62,17 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err := cmdline.CheckOutput(e.f.output); err != nil {
 		return err
 	}
-	if e.yes && !e.apply {
+	if e.f.consent.yes && !e.apply {
 		return cmdline.Usagef("--yes requires --apply")
+	}
+	if e.f.consent.name != "" && !e.f.consent.yes {
+		return cmdline.Usagef("--cluster requires --apply and --yes")
 	}
 	in, err := readInput(c, []string{*e.file}, false)
 	if err != nil {
 		return err
 	}
-	if e.apply && !e.yes {
+	if e.apply && !e.f.consent.yes {
 		if err := requireInteractive(c, e.f.output); err != nil {
 			return err
 		}
@@ -92,12 +96,12 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	case e.f.output == "text":
 		err = report.Edit(c.OutOrStdout(), done, !e.apply, fileArgument(in.name))
 	case !e.apply:
-		err = report.JSON(c.OutOrStdout(), done)
+		err = printJSON(c, done)
 	}
 	if err != nil || !e.apply {
 		return err
 	}
-	return apply(c, e.f, in, nameConfirmation{yes: e.yes}, e.full)
+	return apply(c, e.f, in, e.full)
 }
 
 // showWithPlan prints the diff and then the plan. The diff is printed even if planning fails.
@@ -106,9 +110,10 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResu
 	if e.f.output == "json" {
 		p, err := e.plan(c, in)
 		if err == nil {
+			warningsOf(c).add(p.Warnings()...)
 			done.Plan, err = report.PlanJSON(p), checkComplete(p)
 		}
-		return errors.Join(report.JSON(out, done), err)
+		return errors.Join(printJSON(c, done), err)
 	}
 	if err := report.Edit(out, done, false, ""); err != nil {
 		return err

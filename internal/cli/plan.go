@@ -64,7 +64,8 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			}
 			w.Close()
 			if f.output == "json" {
-				err = report.JSON(c.OutOrStdout(), report.PlanJSON(p))
+				warningsOf(c).add(p.Warnings()...)
+				err = printJSON(c, report.PlanJSON(p))
 			} else {
 				err = report.Plan(c.OutOrStdout(), p, full)
 			}

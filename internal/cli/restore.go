@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -65,14 +66,9 @@ restore, run the command again.`,
 			}
 			defer w.Close()
 			err = restore(c, w, args[0], keys, f.force, func(r operation.RestorePreview) error {
-				w.view.Pause()
-				defer w.view.Resume()
-				if f.output == "text" {
-					if err := report.RestorePreview(c.OutOrStdout(), r, time.Now()); err != nil {
-						return err
-					}
-				}
-				return consent.ask(c, w.cluster.Name)
+				return w.confirmPreview(c, f.output, func(out io.Writer) error {
+					return report.RestorePreview(out, r, time.Now())
+				})
 			})
 			w.end(err)
 			w.Close()

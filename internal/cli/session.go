@@ -45,6 +45,8 @@ type clusterSession struct {
 	view     ui.View
 	runID    string
 	dialer   *ssh.Dialer
+	// consent holds the confirmation that the user has given so far.
+	consent nameConfirmation
 
 	events event.Sink
 	close  []func()
@@ -69,7 +71,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
-	begun := &clusterSession{}
+	begun := &clusterSession{consent: f.consent}
 	w = begun
 	defer func() {
 		if err != nil {
@@ -114,13 +116,29 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		w.view = ui.New(c.ErrOrStderr(), false)
 	}
 	w.close = append(w.close, w.view.Close)
-	w.events, o.Run.Waits = w.view.Event, w.view.Waits
+	log := warningsOf(c)
+	o.Run.Waits = w.view.Waits
+	w.events = func(v event.Event) {
+		if v.Kind == event.Warning {
+			log.add(plan.Warning{Host: v.Host, Message: v.Message})
+		}
+		begun.view.Event(v)
+	}
 	if f.changes {
 		if err := w.record(c.ErrOrStderr()); err != nil {
 			return nil, err
 		}
 	}
 	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
+	if f.changes && f.output == "json" {
+		for _, earlier := range log.all() {
+			w.event(event.Event{Kind: event.Warning, Message: earlier.Message})
+		}
+	}
+	if err := f.consent.checkName(in.name, w.cluster.Name); err != nil {
+		return nil, err
+	}
+	o.ConfirmRemovals = func(e *engine.ProtectedError) error { return w.confirmRemovals(c, f.output, e) }
 	if o.Connect, err = f.connect(c, w, in.dir); err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 				return cmdline.Usage(err)
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), struct {
+				return printJSON(c, struct {
 					sizing.Size
 					Allocatable map[string]string `json:"allocatable,omitempty"`
 				}{s, left})

@@ -60,7 +60,7 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), struct {
+				return printJSON(c, struct {
 					File    string `json:"file"`
 					Bytes   int    `json:"bytes"`
 					Files   int    `json:"files"`

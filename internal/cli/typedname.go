@@ -2,11 +2,14 @@ package cli
 
 import (
 	"fmt"
+	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/ui/prompt"
 )
 
@@ -34,7 +37,7 @@ func (n nameConfirmation) check(c *cobra.Command, output string) error {
 
 // checkName returns a usage error if --cluster does not match the name in the cluster file.
 func (n nameConfirmation) checkName(file, cluster string) error {
-	if n.yes && n.name != cluster {
+	if n.name != "" && n.name != cluster {
 		return cmdline.Usagef("%s describes cluster %s, but --cluster is %s", file, cluster, n.name)
 	}
 	return nil
@@ -59,14 +62,47 @@ func (n nameConfirmation) open(c *cobra.Command, f *clusterFlags, file, doing st
 	if err != nil {
 		return nil, err
 	}
-	w, err := f.open(c, in, doing)
-	if err != nil {
-		return nil, err
+	f.consent = n
+	return f.open(c, in, doing)
+}
+
+// confirmName prompts for the cluster name, unless --yes is set or the user has already typed it.
+func (w *clusterSession) confirmName(c *cobra.Command) error {
+	if w.consent.yes {
+		return nil
 	}
-	if err := n.checkName(file, w.cluster.Name); err != nil {
-		w.end(err)
-		w.Close()
-		return nil, err
+	w.view.Pause()
+	defer w.view.Resume()
+	if err := w.consent.ask(c, w.cluster.Name); err != nil {
+		return err
 	}
-	return w, nil
+	w.consent = nameConfirmation{yes: true, name: w.cluster.Name}
+	return nil
+}
+
+// confirmRemovals obtains the cluster name for removals from a protected cluster. --yes alone is not enough.
+func (w *clusterSession) confirmRemovals(c *cobra.Command, output string, protected *engine.ProtectedError) error {
+	if w.consent.check(c, output) != nil {
+		return fmt.Errorf("%w. Nothing was removed; to confirm, pass --yes --cluster %s", protected, w.cluster.Name)
+	}
+	return w.confirmName(c)
+}
+
+// confirmPreview shows the effects of a destructive command, as text or as a warning event, and asks for the cluster
+// name.
+func (w *clusterSession) confirmPreview(c *cobra.Command, output string, show func(io.Writer) error) error {
+	var text strings.Builder
+	if err := show(&text); err != nil {
+		return err
+	}
+	w.event(event.Event{Kind: event.Warning, Message: strings.TrimSpace(text.String()), Planned: true})
+	if output == "text" {
+		w.view.Pause()
+		_, err := io.WriteString(c.OutOrStdout(), text.String())
+		w.view.Resume()
+		if err != nil {
+			return err
+		}
+	}
+	return w.confirmName(c)
 }

@@ -115,6 +115,6 @@ func planRepeats(warning v1alpha1.Problem) bool { return plannedField.MatchStrin
 // warn prints cluster file warnings to standard error.
 func warn(c *cobra.Command, warnings []v1alpha1.Problem) {
 	for _, w := range warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning:", w)
+		warningsOf(c).warn(fmt.Sprint(w))
 	}
 }

@@ -106,10 +106,11 @@ func (l Loop) previewApplications(ctx context.Context, at *progress) {
 
 // shown returns the first plan as the user sees it.
 func (at *progress) shown() *plan.Plan {
-	if at.applications == nil {
-		return at.latest.plan
+	p := at.latest.plan
+	if at.applications != nil {
+		p = p.With(at.applications)
 	}
-	return at.latest.plan.With(at.applications)
+	return at.latest.withSafeguards(p)
 }
 
 // planApplications observes the application steps that have not ended, and reports whether one of their hosts was
@@ -241,6 +242,7 @@ func (l Loop) runApplications(ctx context.Context, op Operation, at *progress, r
 			p, lost = l.planApplications(ctx, at, ended)
 			p.Problems = append(p.Problems, at.announced.Exceeded(p)...)
 			at.announced.Withhold(p)
+			l.reportWarnings(at, p)
 		}
 		if ctx.Err() != nil {
 			return describeFailures(p, ended), ErrInterrupted

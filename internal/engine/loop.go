@@ -22,6 +22,9 @@ type Loop struct {
 	Events event.Sink
 	// Force overrides the blocking findings that warn of a loss, as far as they appear in an operation's first plan.
 	Force bool
+	// ConfirmRemovals is called before removals from a cluster with deletion protection, and returns nil once the user
+	// has given the cluster's name. Without it, such removals are refused.
+	ConfirmRemovals func(*ProtectedError) error
 	// Steps holds further options for running steps. The zero value is valid.
 	Steps run.Options
 	Hooks
@@ -35,6 +38,8 @@ type progress struct {
 	failed []plan.StepID
 	// latest is the round that was planned last.
 	latest plannedRound
+	// warned holds the warnings that were emitted as events.
+	warned map[plan.Warning]bool
 
 	// The remaining fields start afresh with each operation.
 
@@ -113,7 +118,7 @@ func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 		if err := l.plan(ctx, at); err != nil {
 			return err
 		}
-		if err := l.admit(at); err != nil {
+		if err := l.admit(ctx, at); err != nil {
 			return err
 		}
 		if at.latest.Complete == nil {
@@ -131,25 +136,37 @@ func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 
 // admit asks for confirmation of the first plan of a run, and rejects a later plan of an operation that is more
 // destructive than its first.
-func (l Loop) admit(at *progress) error {
+func (l Loop) admit(ctx context.Context, at *progress) error {
 	p := at.latest.plan
-	if !at.confirmed && l.Confirm != nil {
-		if err := l.Confirm(at.shown()); err != nil {
-			return err
-		}
-	}
-	at.confirmed = true
 	if at.agreed == nil {
-		shown := at.shown()
-		at.agreed, at.announced = map[string]bool{}, shown.Announcement()
-		for _, q := range shown.Overridden() {
-			at.agreed[q.Loss] = true
+		if err := l.agree(ctx, at); err != nil {
+			return err
 		}
 	}
 	at.announced.Withhold(p)
 	if surprises := at.announced.Exceeded(p); len(surprises) > 0 {
 		p.Problems = append(p.Problems, surprises...)
 		return &IncompleteError{Plan: p, Result: at.result}
+	}
+	l.reportWarnings(at, p)
+	return nil
+}
+
+// agree obtains the user's consent to the first plan of an operation, and records what that consent covers.
+func (l Loop) agree(ctx context.Context, at *progress) error {
+	shown := at.shown()
+	l.reportWarnings(at, shown)
+	if !at.confirmed && l.Confirm != nil {
+		if err := l.Confirm(shown); err != nil {
+			return err
+		}
+	}
+	if err := l.safeguard(ctx, &at.latest, shown); err != nil {
+		return err
+	}
+	at.confirmed, at.agreed, at.announced = true, map[string]bool{}, shown.Announcement()
+	for _, q := range shown.Overridden() {
+		at.agreed[q.Loss] = true
 	}
 	return nil
 }

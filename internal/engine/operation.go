@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // An Operation computes the next round of steps from what was observed. Its methods have no side effects, so an
@@ -23,6 +24,10 @@ type Round struct {
 	Findings []plan.Finding
 	// Then is the operation that follows once this one has finished, or nil.
 	Then Operation
+	// Removes lists what the operation removes, as far as its steps do not show that. Deletion protection covers it.
+	Removes []resource.Subject
+	// Backup is taken if the operation's first plan needs one.
+	Backup Backup
 
 	// Complete is set if the steps describe everything that belongs on their hosts. Only then are orphaned resources
 	// removed. The loop repeats a complete round until no changes remain, and runs a partial round until it has

@@ -42,6 +42,8 @@ type Options struct {
 	// Force overrides the blocking findings that warn of a loss, such as deleted data. A run overrides only the
 	// findings in the plan that the user confirmed.
 	Force bool
+	// ConfirmRemovals sets Loop.ConfirmRemovals.
+	ConfirmRemovals func(*ProtectedError) error
 	// Run holds further options for running plans. The zero value is valid.
 	Run run.Options
 }
@@ -157,7 +159,8 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 
 // Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
-	return Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks}.Run(ctx, op)
+	return Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks,
+		ConfirmRemovals: s.o.ConfirmRemovals}.Run(ctx, op)
 }
 
 // Lock takes the locks of a majority of the control-plane and etcd hosts. If another run holds them, Lock reports this

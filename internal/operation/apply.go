@@ -72,6 +72,9 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps, ofFiles := all.DropConflictingFiles(c, steps)
 	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}
+	if a.restoring == nil && a.restored == nil {
+		r.Backup = removalBackup(v)
+	}
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
 		ofInventory, ofFiles, v.Preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))

@@ -219,6 +219,6 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 // warnAboutBackup emits the warning unless it is empty.
 func warnAboutBackup(s *engine.Session, warning string) {
 	if warning != "" {
-		s.Fleet().Event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
+		s.Fleet().Event(event.Event{Kind: event.Warning, Message: warning})
 	}
 }

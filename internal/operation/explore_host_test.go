@@ -16,7 +16,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -183,18 +182,6 @@ func (a *action) removePod(pod string) {
 		a.stop(pod)
 		delete(manifests, pod+".yaml")
 	}
-}
-
-// isDestructive reports whether a later apply cannot undo a resource's change. It does not use the registered traits,
-// so that the exploration notices a kind whose risk is understated.
-func isDestructive(r resource.Resource) bool {
-	switch r.(type) {
-	case etcdmember.Absent, etcdmember.Retired, etcdmember.StaleData, kubenode.Absent, credential.NoCAKey,
-		checkpoint.Valid, container.StaticPodsGone, container.RuntimeChanged, container.RootMoved,
-		containerd.StoreRebuilt, reboot.Command:
-		return true
-	}
-	return slices.Contains([]string{"objects", "add-ons", "obsolete-objects", "releases"}, r.ID().Kind)
 }
 
 func (a *action) apply(r resource.Resource) error {
@@ -409,6 +396,8 @@ func (a *action) applyToEtcd(r resource.Resource) error {
 		a.full = false
 	case etcdmember.BackupBefore:
 		a.backup = true
+	case etcdmember.BackupTaken:
+		a.backedUpFirst = a.started == 1
 	case etcdmember.BackupFetched:
 		a.m.hasBackup = true
 	case etcdmember.Restored:

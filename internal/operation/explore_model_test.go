@@ -63,6 +63,8 @@ type clusterModel struct {
 	planned           []plan.StepID
 	worked, restarted map[plan.StepID]bool
 	starts            []time.Duration
+	// backedUpFirst is true if the first step of the run was the backup before removals.
+	backedUpFirst bool
 }
 
 type machine struct {
@@ -120,6 +122,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	for _, h := range s.input.Cluster.With(v1alpha1.ControlPlane) {
 		if _, exists := s.existing[h.Name]; exists {
 			w.machines[h.Name].facts.Inventory = stored
+			w.machines[h.Name].facts.Kubernetes.Backups = true
 		}
 	}
 	w.gather()

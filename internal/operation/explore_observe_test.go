@@ -135,6 +135,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return present("full", "8 GiB"), !m.defragmented
 	case etcdmember.Disarmed:
 		return present("raised", "yes"), w.full
+	case etcdmember.BackupTaken:
+		return absent, true
 	case etcdmember.BackupBefore:
 		return absent, !w.backup
 	case etcdmember.Member:

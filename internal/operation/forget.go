@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Forget removes hosts that are no longer in the cluster file from the inventory, without connecting to them.
@@ -29,7 +30,11 @@ func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
 					"first", name)
 		}
 	}
-	return forgetRound(v, f.Hosts, nil)
+	r, err := forgetRound(v, f.Hosts, nil)
+	for _, name := range f.Hosts {
+		r.Removes = append(r.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
+	}
+	return r, err
 }
 
 // Run takes the host locks and runs the operation.

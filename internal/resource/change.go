@@ -20,7 +20,7 @@ type Change struct {
 	Why string `json:"why,omitempty"`
 	// Disturbs is set if the change briefly disrupts something that is running.
 	Disturbs bool `json:"disturbs,omitempty"`
-	// Action tells whether What is created or deleted. It is empty for any other change. Old and New are only displayed.
+	// Action tells whether What is created or deleted. It is empty for other changes. Old and New are only displayed.
 	Action Action `json:"action,omitempty"`
 	// Removes lists the parts of the cluster whose removal causes the change, or that are lost with it.
 	Removes []Subject `json:"removes,omitempty"`

@@ -181,10 +181,13 @@ func (b *board) waits(list []run.Wait) {
 // states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
 // message names their cause.
 func permanentRows(v event.Event) []Row {
+	if v.Planned {
+		return nil
+	}
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
 		return []Row{{plainText(Line(v), true), true}}
-	case event.RunInterrupted, event.HostLost, event.LockWaiting, event.Note:
+	case event.RunInterrupted, event.HostLost, event.LockWaiting, event.Note, event.Warning:
 		return []Row{{plainText(Line(v), true), false}}
 	}
 	return nil

@@ -83,6 +83,10 @@ func Line(v event.Event) string {
 			return v.Host + ": " + v.Message
 		}
 		return v.Message
+	case event.Warning:
+		if !v.Planned {
+			return "Warning: " + v.Message
+		}
 	case event.HostWaiting:
 		return fmt.Sprintf("%s: %s%s", where, waitsFor, DisplaySteps(v.Message))
 	case event.StepStarted:

@@ -19,6 +19,8 @@ type Kubernetes struct {
 	// Etcd and Events describe the host's members of the main etcd cluster and of the one for events.
 	Etcd   Etcd `json:"etcd"`
 	Events Etcd `json:"events,omitzero"`
+	// Backups reports whether the host has the settings for taking backups.
+	Backups bool `json:"backups,omitempty"`
 	// EventsFormed is like Formed, for the events etcd cluster (see EventsFormedFile).
 	EventsFormed bool `json:"eventsFormed,omitempty"`
 	// Formed reports whether the host has a record that the etcd cluster was bootstrapped (see FormedFile). No member

@@ -30,6 +30,7 @@ const (
 	StepRetried      Kind = "step-retried"      // a step is retried; Message is the cause
 	StepSkipped      Kind = "step-skipped"      // a step did not run; Message explains why
 	Note             Kind = "note"              // a notice for the user
+	Warning          Kind = "warning"           // Message describes a loss, a disruption or a problem
 	RunInterrupted   Kind = "run-interrupted"   // running steps finish, and no new ones start
 	RunDeclined      Kind = "run-declined"      // the user declined the plan; nothing was changed
 	RunDone          Kind = "run-done"          // Error is empty if the run succeeded
@@ -49,6 +50,8 @@ type Event struct {
 	Error   string `json:"error,omitempty"`
 	// Elapsed is the duration of the operation that finished.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
+	// Planned marks a warning that is part of a plan. Text output shows the plan instead.
+	Planned bool `json:"planned,omitempty"`
 	// Total is the number of steps in a round.
 	Total int `json:"total,omitempty"`
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ func (t *textWriter) overview(p *Plan) {
 // warnings writes the destructive changes, and problems outside Kubewright's control, which even a plan without changes
 // can have. Unless all is true, the list is cut to fit on a screen.
 func (t *textWriter) warnings(p *Plan, all bool) {
-	careful := dangers(p)
+	careful := dangers(p, maxNames)
 	if len(careful) == 0 {
 		return
 	}
@@ -169,13 +170,13 @@ func warningColor(id resource.ID, a Action) string {
 }
 
 // dangers returns the warnings of a plan: first explicit warnings and data loss, then temporary or permanent stops,
-// then other removals. Identical warnings for several hosts are merged.
-func dangers(p *Plan) []*danger {
+// then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
+func dangers(p *Plan, maxDeleted int) []*danger {
 	groups := map[string]Group{}
 	for _, g := range p.Groups {
 		groups[g.Name] = g
 	}
-	known := map[string]*danger{}
+	known, listed := map[string]*danger{}, map[Warning]bool{}
 	var all []*danger
 	add := func(color, host, what string) {
 		d := known[what]
@@ -184,8 +185,8 @@ func dangers(p *Plan) []*danger {
 			known[what] = d
 			all = append(all, d)
 		}
-		if host != "" && !slices.Contains(d.hosts, host) {
-			d.hosts = append(d.hosts, host)
+		if w := (Warning{host, what}); host != "" && !listed[w] {
+			listed[w], d.hosts = true, append(d.hosts, host)
 		}
 	}
 	for _, q := range p.Problems {
@@ -202,7 +203,7 @@ func dangers(p *Plan) []*danger {
 			deleted = append(deleted, t.object)
 		}
 		if len(deleted) > 0 {
-			add(red, "", DisplayName(s.Name)+": deletes "+words.Join(deleted, maxNames))
+			add(red, "", DisplayName(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
 		}
 		for _, e := range s.restarts() {
 			add(yellow, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
@@ -240,5 +241,30 @@ func dangers(p *Plan) []*danger {
 	colors := []string{red, yellow, ""}
 	slices.SortStableFunc(all,
 		func(a, b *danger) int { return slices.Index(colors, a.color) - slices.Index(colors, b.color) })
+	return all
+}
+
+// Warning is a warning in JSON output. The host is empty if it concerns the whole cluster.
+type Warning struct {
+	Host    string `json:"host,omitempty"`
+	Message string `json:"message"`
+}
+
+// Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
+func (p *Plan) Warnings() (all []Warning) {
+	for _, d := range dangers(p, math.MaxInt) {
+		if len(d.hosts) == 0 {
+			all = append(all, Warning{Message: d.what})
+		}
+		for _, host := range d.hosts {
+			all = append(all, Warning{host, d.what})
+		}
+	}
+	for _, f := range p.Problems {
+		if host := f.Host; !f.Careful && !f.harmless() {
+			f.Host = ""
+			all = append(all, Warning{host, f.String()})
+		}
+	}
 	return all
 }

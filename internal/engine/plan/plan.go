@@ -96,6 +96,8 @@ type Plan struct {
 	Missing map[string]string `json:"missing,omitempty"`
 	// Hosts lists all hosts that the plan covers.
 	Hosts []string `json:"hosts"`
+	// Protected is true if deletion protection applies, so that running the plan needs the cluster's name.
+	Protected bool `json:"protected,omitempty"`
 	// Groups lists the disruption groups that the steps refer to.
 	Groups []Group `json:"-"`
 	// Graph holds all steps, including those without changes, because other steps depend on them.

@@ -26,6 +26,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
@@ -66,6 +67,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	}
 	k.External, k.EventsFormed = g.external(), g.exists(facts.EventsFormedFile)
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
+	k.Backups = g.exists(backup.SettingsPath)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
 	if content := g.content(facts.CalicoFile); content != nil {
 		if err := json.Unmarshal(content, &k.Calico); err != nil {

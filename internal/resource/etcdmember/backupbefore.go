@@ -2,8 +2,6 @@ package etcdmember
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -72,11 +70,9 @@ func (b BackupBefore) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
-	info, err := host.Take(ctx, true)
-	if errors.As(err, &backup.UncopiedError{}) {
-		env.ReportProgress(err.Error()) // only the copy failed; the local backup exists
-	} else if err != nil {
-		return fmt.Errorf("taking a backup: %w", err)
+	info, err := takeBackup(ctx, env, host)
+	if err != nil {
+		return err
 	}
 	return host.TestNamed(ctx, "", info.Name)
 }

@@ -1,6 +1,7 @@
 package etcdmember
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,7 @@ import (
 // BackupsReport lists the backups on a control plane node and the outcome of its latest attempts. Its result is a
 // BackupsFound.
 type BackupsReport struct {
-	// Directory is the host's backup directory.
+	// Directory is the backup directory. The default is the one in the host's settings.
 	Directory string `json:"directory"`
 }
 
@@ -66,6 +67,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if key, err := backup.DeriveSigningKey(content); err == nil {
 		found.Signer = key.Signer()
 	}
+	r.Directory = cmp.Or(r.Directory, told.Directory)
 	names, err := env.Files.List(r.Directory)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -80,6 +80,7 @@ var resourceKinds, resourceTraits = register(
 			kubenode.FlannelAddress{}, kubenode.FlannelRoutes{},
 			keyrotation.PodTokens{},
 			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
+			etcdmember.BackupTaken{},
 			reboot.Request{}, reboot.Reboot{},
 		},
 	},

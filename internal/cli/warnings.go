@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+// warningLog collects the warnings of a command for its JSON output. It is safe for concurrent use.
+type warningLog struct {
+	stderr io.Writer
+
+	mu   sync.Mutex
+	list []plan.Warning
+}
+
+type warningLogKey struct{}
+
+// warningsOf returns the log of a running command. The first call creates it.
+func warningsOf(c *cobra.Command) *warningLog {
+	log, found := c.Context().Value(warningLogKey{}).(*warningLog)
+	if !found {
+		log = &warningLog{stderr: c.ErrOrStderr()}
+		c.SetContext(context.WithValue(c.Context(), warningLogKey{}, log))
+	}
+	return log
+}
+
+// warn prints a warning to standard error, and adds it to the log. While a session is open, emit an event instead.
+func (l *warningLog) warn(message string) {
+	fmt.Fprintln(l.stderr, "Warning:", message)
+	l.add(plan.Warning{Message: message})
+}
+
+func (l *warningLog) add(warnings ...plan.Warning) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = append(l.list, warnings...)
+}
+
+func (l *warningLog) all() []plan.Warning {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.list)
+}
+
+// printJSON prints the result of a command. If the result is an object and the command had warnings, they follow in the
+// field "warnings".
+func printJSON(c *cobra.Command, result any) error {
+	encoded, err := json.Marshal(result)
+	if err != nil {
+		return err
+	}
+	fields, isObject := bytes.CutSuffix(encoded, []byte("}"))
+	if warnings := warningsOf(c).all(); isObject && len(warnings) > 0 {
+		list, err := json.Marshal(warnings)
+		if err != nil {
+			return err
+		}
+		if len(fields) > len("{") {
+			fields = append(fields, ',')
+		}
+		encoded = fmt.Appendf(fields, `"warnings":%s}`, list)
+	}
+	return report.JSON(c.OutOrStdout(), json.RawMessage(encoded))
+}

@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// This file holds the safeguards that precede removals: deletion protection and a backup. Both follow from the first
+// plan of an operation, which is enough because later plans cannot add destructive changes.
+
+// Backup describes how to back up the cluster before a host, a release or a CustomResourceDefinition is removed.
+type Backup struct {
+	// Attempts holds steps on different hosts, each with one resource that takes a backup. They run in order until one
+	// succeeds.
+	Attempts []plan.Step
+	// Unavailable is the reason why there are no attempts, or empty if the user need not be told.
+	Unavailable string
+}
+
+// ProtectedError reports removals that need the cluster's name as confirmation.
+type ProtectedError struct{ Removals []resource.Subject }
+
+func (e *ProtectedError) Error() string {
+	return "deletionProtection is on: removing " + joinSubjects(e.Removals) + " needs the cluster name as confirmation"
+}
+
+func joinSubjects(subjects []resource.Subject) string {
+	var names []string
+	for _, s := range subjects {
+		names = append(names, s.String())
+	}
+	return words.Join(names, 10)
+}
+
+// protection returns the removals in a plan that need confirmation, or nil. A cluster file can turn the protection on
+// for its own run, but can turn it off only for later runs.
+func (r *plannedRound) protection(p *plan.Plan) *ProtectedError {
+	requested := r.Cluster != nil && r.Cluster.DeletionProtection != nil && *r.Cluster.DeletionProtection
+	if !r.Stored.DeletionProtection && !requested {
+		return nil
+	}
+	if removals := p.Removals(r.Removes...); len(removals) > 0 {
+		return &ProtectedError{removals}
+	}
+	return nil
+}
+
+// needingBackup returns the removals in a plan that a backup must precede. Manifests and add-ons need none, because an
+// apply creates their objects again.
+func (r *plannedRound) needingBackup(p *plan.Plan) []resource.Subject {
+	if r.plan.BlockedHosts()[""] != "" {
+		return nil
+	}
+	return slices.DeleteFunc(p.Removals(), func(s resource.Subject) bool {
+		return s.Kind == resource.SubjectManifest || s.Kind == resource.SubjectAddon
+	})
+}
+
+// withSafeguards returns the plan with warnings that announce the safeguards. They are not steps, so a saved plan stays
+// valid when etcd's health changes.
+func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
+	shown := *p
+	announce := func(message string) {
+		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Careful: true, Message: message})
+	}
+	if protected := r.protection(p); protected != nil {
+		shown.Protected = true
+		announce(protected.Error())
+	}
+	switch removals := r.needingBackup(p); {
+	case len(removals) == 0:
+	case len(r.Backup.Attempts) > 0:
+		announce("a backup of etcd will be taken before removing " + joinSubjects(removals))
+	case r.Backup.Unavailable != "":
+		announce("no backup will be taken before removing " + joinSubjects(removals) + ": " + r.Backup.Unavailable)
+	}
+	return &shown
+}
+
+// safeguard obtains the confirmation and takes the backup that the first plan of an operation needs.
+func (l Loop) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
+	if protected := r.protection(shown); protected != nil {
+		if l.ConfirmRemovals == nil {
+			return protected
+		}
+		if err := l.ConfirmRemovals(protected); err != nil {
+			return err
+		}
+	}
+	removals := r.needingBackup(shown)
+	if len(removals) == 0 || len(r.Backup.Attempts) == 0 {
+		return nil
+	}
+	switch err := l.backUp(ctx, r.Backup.Attempts); {
+	case err == nil, errors.Is(err, ErrInterrupted):
+		return err
+	case l.Force, r.onlyUnreachableHosts(removals): // replacing a dead host is a repair, which must stay possible
+		l.event(event.Event{Kind: event.Warning, Message: "continuing without a backup: " + err.Error()})
+		return nil
+	default:
+		return fmt.Errorf("nothing was changed, because the backup before removing %s failed: %w\n"+
+			"To continue without a backup, run \"kubewright apply --force\"", joinSubjects(removals), err)
+	}
+}
+
+func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
+	for _, s := range removals {
+		reachable := func(l facts.Leaver) bool { return l.Name == s.Name && l.Host != nil }
+		if s.Kind != resource.SubjectHost || slices.ContainsFunc(v.Leaving, reachable) {
+			return false
+		}
+	}
+	return true
+}
+
+// backUp runs the attempts until one succeeds. It does not observe them first: hosts may request the secrets
+// of only the steps that were observed last, and those of the confirmed plan have yet to run.
+func (l Loop) backUp(ctx context.Context, attempts []plan.Step) error {
+	var failures []string
+	for _, s := range attempts {
+		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{{Step: s, ID: s.StepID,
+			Changes: []plan.ResourceChange{{Resource: s.Resources[0].ID(), Action: plan.Create}}}}}
+		l.event(event.Event{Kind: event.RoundStarted, Total: 1})
+		var at progress
+		if err := l.runSteps(ctx, &at, p); err != nil {
+			return err
+		}
+		err := partialError(p, at.result, nil)
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, err.Error())
+	}
+	return errors.New(strings.Join(failures, "; "))
+}

@@ -1,0 +1,75 @@
+package operation
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
+)
+
+// destructiveKinds lists the kinds with changes that a later apply cannot undo. The exploration does not rely on the
+// registered traits, so that it notices a kind whose risk is understated.
+func destructiveKinds() []resource.Resource {
+	return []resource.Resource{
+		etcdmember.Absent{}, etcdmember.Retired{}, etcdmember.StaleData{}, kubenode.Absent{}, credential.NoCAKey{},
+		checkpoint.Valid{}, container.StaticPodsGone{}, container.RuntimeChanged{}, container.RootMoved{},
+		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, manifest.Pruned{},
+	}
+}
+
+func isDestructive(r resource.Resource) bool {
+	kind := r.ID().Kind
+	return slices.ContainsFunc(destructiveKinds(), func(d resource.Resource) bool { return d.ID().Kind == kind })
+}
+
+func TestDestructiveKindsStateTheirRisk(t *testing.T) {
+	for _, r := range destructiveKinds() {
+		if risk := kinds.TraitsOf(r.ID()).Risk; risk != resource.RiskDestructive && risk != resource.RiskPrune {
+			t.Errorf("%T is not registered as destructive", r)
+		}
+	}
+}
+
+func TestApplyStartsWithABackupOnlyIfHostsLeave(t *testing.T) {
+	for name, r := range alltest.Topologies(t) {
+		s := newScenario(t, r)
+		leaves := len(s.input.Leaving) > 0
+		if !leaves && name != "running, nothing changes" {
+			continue
+		}
+		synctest.Test(t, func(t *testing.T) {
+			w := newModel(t, s, trial{rollout: true})
+			if err := w.apply(); err != nil || w.backedUpFirst != leaves {
+				t.Errorf("%s: a backup was the first step: %t; apply returned %v", name, w.backedUpFirst, err)
+			}
+		})
+	}
+}
+
+func TestNoBackupIsAttemptedThatCannotWork(t *testing.T) {
+	c := alltest.Topologies(t)["running, nothing changes"].Input(t).Cluster
+	for name, k := range map[string]facts.Kubernetes{
+		"no quorum":  {Backups: true},
+		"an alarm":   {Backups: true, Etcd: facts.Etcd{Quorum: true, Alarms: []string{"NOSPACE"}}},
+		"not set up": {Etcd: facts.Etcd{Quorum: true}},
+	} {
+		got := removalBackup(engine.Snapshot{Cluster: c, Hosts: map[string]facts.Host{"cp1": {Kubernetes: k}}})
+		if len(got.Attempts) > 0 || got.Unavailable == "" {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package operation
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+const removalBackupStep = "backup before removals"
+
+// removalBackup returns the steps that can back up the cluster before an apply removes something. They run on the
+// control plane nodes that stay, with the settings of the last apply, because the cluster file may be the mistake.
+func removalBackup(v engine.Snapshot) engine.Backup {
+	var attempts []plan.Step
+	for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
+		if f := v.Hosts[h.Name]; f.Kubernetes.Backups {
+			attempts = append(attempts, plan.Step{StepID: plan.StepID{Host: h.Name, Name: removalBackupStep},
+				Resources: []resource.Resource{etcdmember.BackupTaken{Since: f.Clock}}})
+		}
+	}
+	hosts := slices.AppendSeq(slices.Collect(maps.Values(v.Hosts)), maps.Values(v.Former))
+	healthy := func(h facts.Host) bool { return h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0 }
+	switch {
+	case v.Cluster.Etcd.External.Wanted():
+		return engine.Backup{Unavailable: "etcd is external"}
+	case len(attempts) == 0:
+		return engine.Backup{Unavailable: "backups are not set up on any reachable control plane node that stays"}
+	case !slices.ContainsFunc(hosts, healthy):
+		return engine.Backup{Unavailable: "etcd is not healthy"}
+	}
+	return engine.Backup{Attempts: attempts}
+}
