@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 const (
 	firstRelease  = "ff9a89e"
 	secondRelease = "29dfc8f0"
+	thirdRelease  = "bae5648a"
 )
 
 // replanAdvice is part of the error for a saved plan that can no longer be applied.
@@ -33,7 +35,7 @@ func releasedProgram(t testing.TB, release string) (program, source string) {
 
 // releasedOperators returns two operators with the same machines, files and bundle store. The first uses a release,
 // which has built the only bundle in the store, and the second uses the program under test.
-func releasedOperators(t *testing.T, release, machines string) (old, current operator) {
+func releasedOperators(t *testing.T, release, machines string, buildFlags ...string) (old, current operator) {
 	t.Helper()
 	program, source := releasedProgram(t, release)
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // Operators have a separate home directory.
@@ -45,7 +47,7 @@ func releasedOperators(t *testing.T, release, machines string) (old, current ope
 	current = newOperator(t, f, "")
 	old = current
 	old.program = program
-	old.must(t, "bundle", "build", "--distro", filepath.Join(source, "distro"))
+	old.must(t, append([]string{"bundle", "build", "--distro", filepath.Join(source, "distro")}, buildFlags...)...)
 	return old, current
 }
 
@@ -53,6 +55,7 @@ func releasedOperators(t *testing.T, release, machines string) (old, current ope
 func TestReleased(t *testing.T) {
 	t.Run(firstRelease, takeOverFirstRelease)
 	t.Run(secondRelease, takeOverSecondRelease)
+	t.Run(thirdRelease, takeOverThirdRelease)
 }
 
 func takeOverFirstRelease(t *testing.T) {
@@ -102,6 +105,53 @@ func takeOverSecondRelease(t *testing.T) {
 	o.must(t, "node", "add", "m3", o.address(t, "m3"), "--apply", "--yes")
 	o.planEmpty(t)
 	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", "3")
+	o.must(t, "reset", "--all", "--yes")
+}
+
+// takeOverThirdRelease covers charts, manifests and add-ons, whose ownership the release marked only with labels. They
+// must be removable after the update, and also after the restore of a backup that the release took.
+func takeOverThirdRelease(t *testing.T) {
+	old, o := releasedOperators(t, thirdRelease, "1", "--with", "helm,local-storage")
+	const configMap = "{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {a: b}}\n"
+	o.writeFile(t, "chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}\n")
+	o.writeFile(t, "chart/templates/a.yaml", fmt.Sprintf(configMap, "from-chart"))
+	o.writeFile(t, "manifest.yaml", fmt.Sprintf(configMap, "from-manifest"))
+	bare := o.oneNodeFile(t) + old.must(t, "backup", "key", "old.key")
+	o.writeFile(t, "cluster.yaml", bare+`addons: {localStorage: {enabled: true}}
+charts: [{name: db, chart: ./chart, namespace: default}]
+manifests: [{name: web, path: manifest.yaml, namespace: default}]
+`)
+	old.must(t, "apply", "--yes")
+	o.kube(t, "create namespace copy")
+	for _, object := range []string{"-n default secret sh.helm.release.v1.db.v1", "-n kube-system configmap coredns"} {
+		o.kube(t, "get -o yaml "+object+` | sed -E '/^  (namespace|uid|resourceVersion):/d' | `+kubectl+
+			"-n copy create -f -")
+	}
+	old.must(t, "backup", "now")
+	old.must(t, "backup", "get", old.listBackups(t)[0].Name, "--to", "old.backup")
+
+	const listDeclared = "get configmaps,deployments -A -o name | grep -E 'from-|deployment.*local-path' | wc -l"
+	checkObjects := func(when, declared string) {
+		t.Helper()
+		if got := o.kube(t, listDeclared); got != declared {
+			t.Errorf("%s, %s objects of the chart, the manifest and the add-on exist, want %s", when, got, declared)
+		}
+		o.kube(t, "-n copy get secret/sh.helm.release.v1.db.v1 configmap/coredns")
+	}
+	o.takeOver(t, old, "m1")
+	checkObjects("after the update", "3")
+	if got := o.kube(t, "-n default get secrets -l owner=helm -o name"); got != "secret/sh.helm.release.v1.db.v1" {
+		t.Errorf("the update changed the revisions of the Helm release to %s", got)
+	}
+	o.writeFile(t, "cluster.yaml", bare)
+	o.must(t, "apply", "--yes")
+	checkObjects("after their removal", "0")
+
+	o.must(t, "restore", "old.backup", "--identity", "old.key", "--yes", "--cluster", "e2e")
+	o.kube(t, "-n default get configmap from-chart from-manifest")
+	o.must(t, "apply", "--yes")
+	checkObjects("after their removal from the restored cluster", "0")
+	o.planEmpty(t)
 	o.must(t, "reset", "--all", "--yes")
 }
 
