@@ -27,7 +27,8 @@ const (
 
 // Paths on a host.
 const (
-	Dir           = resource.Dir
-	Home          = protocol.Home
-	InventoryFile = protocol.InventoryFile
+	Dir            = resource.Dir
+	Home           = protocol.Home
+	InventoryFile  = protocol.InventoryFile
+	HistoryLogFile = protocol.HistoryDir + "/" + protocol.HistoryLog
 )

@@ -290,6 +290,8 @@ type Service interface {
 	Join(ctx context.Context, r *JoinRequest) (*JoinReply, error)
 	Listen(ctx context.Context, r *ListenRequest) (*ListenReply, error)
 	Fetch(ctx context.Context, r *FetchRequest) (*CacheReply, error)
+	ReadHistory(ctx context.Context, r *ReadHistoryRequest) (*ReadHistoryReply, error)
+	WriteHistory(ctx context.Context, r *WriteHistoryRequest) (*WriteHistoryReply, error)
 	Apply(r *ApplyRequest, s grpc.ServerStream) error
 	Remove(r *RemoveRequest, s grpc.ServerStream) error
 	Backup(r *BackupRequest, s grpc.ServerStream) error
@@ -333,6 +335,7 @@ func Description() *grpc.ServiceDesc {
 			unary("Hello", Service.Hello), unary("Observe", Service.Observe), unary("Check", Service.Check),
 			unary("Shared", Service.Shared), unary("Listen", Service.Listen), unary("Fetch", Service.Fetch),
 			unary("Look", Service.Look), unary("Certify", Service.Certify), unary("Join", Service.Join),
+			unary("ReadHistory", Service.ReadHistory), unary("WriteHistory", Service.WriteHistory),
 		},
 		Streams: []grpc.StreamDesc{
 			streamed("Apply", Service.Apply), streamed("Remove", Service.Remove), streamed("Backup", Service.Backup),

@@ -1,0 +1,118 @@
+package history
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// maxNamed limits the revisions and entries that one warning names.
+const maxNamed = 5
+
+// Addition lists the entries that one revision added to the cluster file, such as "host m4" and "chart default/db".
+type Addition struct {
+	Revision int `json:"revision"`
+	Run
+	Entries []string `json:"entries"`
+}
+
+// entries returns the hosts, manifests, charts and add-ons that a cluster file declares.
+func entries(c *v1alpha1.Cluster) map[string]bool {
+	declared := map[string]bool{
+		"add-on coreDNS":       !c.Addons.CoreDNS.Disabled,
+		"add-on nodeLocalDNS":  c.Addons.NodeLocalDNS.Enabled,
+		"add-on metricsServer": !c.Addons.MetricsServer.Disabled,
+		"add-on localStorage":  c.Addons.LocalStorage.Enabled,
+		"add-on loadBalancer":  c.Addons.LoadBalancer.Enabled(),
+		"add-on ingress":       c.Addons.Ingress.Enabled,
+	}
+	maps.DeleteFunc(declared, func(_ string, enabled bool) bool { return !enabled })
+	for _, h := range c.Hosts {
+		declared["host "+h.Name] = true
+	}
+	for _, m := range c.Manifests {
+		declared["manifest "+m.Name] = true
+	}
+	for _, chart := range c.Charts {
+		declared["chart "+chart.Namespace+"/"+chart.Name] = true
+	}
+	return declared
+}
+
+// withAdditions attributes the new entries of a cluster file to a revision.
+func (l Log) withAdditions(r Revision, spec *v1alpha1.Cluster) Log {
+	added := entries(spec)
+	for _, a := range l.Additions {
+		for _, entry := range a.Entries {
+			delete(added, entry)
+		}
+	}
+	if len(added) > 0 {
+		l.Additions = append(slices.Clip(l.Additions), Addition{r.Number, r.Run, slices.Sorted(maps.Keys(added))})
+	}
+	return l
+}
+
+// splitAdditions separates the entries that a cluster file declares from those that it lacks.
+func (l Log) splitAdditions(spec *v1alpha1.Cluster) (kept, dropped []Addition) {
+	declared := entries(spec)
+	for _, a := range l.Additions {
+		byDeclared := map[bool][]string{}
+		for _, entry := range a.Entries {
+			byDeclared[declared[entry]] = append(byDeclared[declared[entry]], entry)
+		}
+		if a.Entries = byDeclared[true]; len(a.Entries) > 0 {
+			kept = append(kept, a)
+		}
+		if a.Entries = byDeclared[false]; len(a.Entries) > 0 {
+			dropped = append(dropped, a)
+		}
+	}
+	return kept, dropped
+}
+
+// Converged returns the log of a cluster that matches a cluster file. Only then are removed entries forgotten, so the
+// plan after an interrupted removal still says who added them.
+func (l Log) Converged(spec *v1alpha1.Cluster) Log {
+	l.Additions, _ = l.splitAdditions(spec)
+	return l
+}
+
+// Review returns warnings about the earlier changes that a cluster file undoes. The spec argument is the parsed file.
+func (l Log) Review(file []byte, spec *v1alpha1.Cluster) (warnings []string) {
+	if equal, undone := l.undoneBy(FileName(file)); len(undone) > 0 {
+		warnings = append(warnings, fmt.Sprintf(
+			"this cluster file equals revision %d and undoes %s; \"kubewright history --revision %d --against %d\" "+
+				"shows the difference", equal, words.Join(undone, maxNamed), equal, l.Latest().Number))
+	}
+	_, dropped := l.splitAdditions(spec)
+	for _, a := range dropped {
+		warnings = append(warnings, fmt.Sprintf("this cluster file drops %s, added in %s",
+			words.Join(a.Entries, maxNamed), describe(a.Revision, a.Run)))
+	}
+	return warnings
+}
+
+// undoneBy returns the last revision that had the named file, and describes the later revisions that changed the file,
+// newest first. It returns none if no revision had the file.
+func (l Log) undoneBy(file string) (equal int, undone []string) {
+	for i, r := range slices.Backward(l.Revisions) {
+		if r.File == file {
+			return r.Number, undone
+		}
+		if i > 0 && r.File != l.Revisions[i-1].File {
+			undone = append(undone, describe(r.Number, r.Run))
+		}
+	}
+	return 0, nil
+}
+
+func describe(revision int, run Run) string {
+	if run.User == "" {
+		return fmt.Sprintf("revision %d (imported, %s)", revision, run.When())
+	}
+	return fmt.Sprintf("revision %d (%s, %s)", revision, run.Author(), run.When())
+}

@@ -1,0 +1,67 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// ReadHistory reads the host's copy of the history. A damaged disk is no error, because it must not prevent repairs.
+func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) (*protocol.ReadHistoryReply, error) {
+	env, reply := a.env(), &protocol.ReadHistoryReply{Files: map[string][]byte{}}
+	found := func(err error) bool {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			reply.Unreadable = append(reply.Unreadable, err.Error())
+		}
+		return err == nil
+	}
+	if names, err := env.Files.List(protocol.HistoryDir); found(err) {
+		reply.Names = names
+	}
+	applied, err := resource.ReadUpTo(env, files.ClusterFilePath, int64(limited.Settings))
+	if info, statErr := env.Files.Stat(files.ClusterFilePath); found(err) && found(statErr) && len(applied) > 0 {
+		reply.Applied, reply.AppliedAt = history.FileName(applied), info.ModTime
+	}
+	for _, name := range r.Names {
+		if name == reply.Applied {
+			reply.Files[name] = applied
+		} else if slices.Contains(reply.Names, name) {
+			content, err := resource.ReadUpTo(env, path.Join(protocol.HistoryDir, name), int64(limited.Settings))
+			if found(err) {
+				reply.Files[name] = content
+			}
+		}
+	}
+	return reply, nil
+}
+
+// WriteHistory writes or removes a file of the history. Only root can read it, because cluster files may hold secrets.
+func (a *server) WriteHistory(_ context.Context, r *protocol.WriteHistoryRequest) (*protocol.WriteHistoryReply, error) {
+	done, err := a.begin()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	disk, file := a.env().Files, path.Join(protocol.HistoryDir, r.Name)
+	switch {
+	case path.Dir(file) != protocol.HistoryDir:
+		err = fmt.Errorf("%q is not the name of a file in %s", r.Name, protocol.HistoryDir)
+	case len(r.Content) == 0:
+		err = disk.Remove(file)
+	default:
+		if err = disk.Mkdir(protocol.HistoryDir, resource.Attributes{Mode: 0o700}); err == nil {
+			err = disk.Write(file, resource.Attributes{Mode: 0o600}, bytes.NewReader(r.Content))
+		}
+	}
+	return &protocol.WriteHistoryReply{}, explainError(err)
+}
