@@ -21,6 +21,7 @@ type clusterFlags struct {
 	acceptNewHostKeys bool
 	lockTimeout       time.Duration
 	force             bool // force allows destructive changes that would otherwise be refused.
+	allowOlder        bool // allowOlder lets this program change what a newer Kubewright wrote.
 	// consent holds --yes and --cluster, for the commands that can remove something.
 	consent nameConfirmation
 	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
@@ -71,11 +72,13 @@ func (f *clusterFlags) addClusterName(c *cobra.Command) {
 		"cluster name, to confirm together with --yes if deletionProtection is on")
 }
 
-// addLockTimeout adds --lock-timeout, and marks the command as one that changes hosts.
+// addLockTimeout adds --lock-timeout and --allow-older-kubewright, and marks the command as one that changes hosts.
 func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 	f.changes = true
 	c.Flags().DurationVar(&f.lockTimeout, "lock-timeout", 10*time.Minute,
 		"how long to wait for another run to finish; 0 waits forever")
+	c.Flags().BoolVar(&f.allowOlder, "allow-older-kubewright", false,
+		"continue although a newer Kubewright has changed the cluster")
 }
 
 // printResult prints the result of a command as JSON, or as text through a callback. If the result is unhealthy, the

@@ -109,6 +109,9 @@ func (at *progress) shown() *plan.Plan {
 	p := at.latest.plan
 	if at.applications != nil {
 		p = p.With(at.applications)
+		if !at.applications.Empty() { // the last steps wait for applications as for any other work
+			p.Steps = withoutStep(slices.Clone(p.Steps), at.latest.Complete.Last)
+		}
 	}
 	return at.latest.withSafeguards(p)
 }
@@ -220,6 +223,9 @@ func (l Loop) finishApplications(ctx context.Context, op Operation, at *progress
 	}
 	if len(failures) > 0 {
 		err = errors.Join(&ApplicationsError{Failures: failures, ClusterDone: clusterErr == nil}, err)
+	}
+	if err != nil {
+		at.last = nil
 	}
 	return errors.Join(clusterErr, err)
 }

@@ -193,7 +193,7 @@ func observing(step string, do func(*stagedCluster, context.Context, *resource.O
 func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 	type cluster = stagedCluster
 	const (
-		settled  = "one, two, verify, last"
+		settled  = "one, two, verify"
 		upToDate = "the cluster is up to date, but these manifests and charts failed:\n  "
 		skipsB   = "\n  manifest b: not started because manifest a was not applied"
 	)
@@ -218,9 +218,11 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		// within limits the time of the run, if it is not zero.
 		within time.Duration
 	}{
-		"applications follow the cluster": {cluster: &cluster{}, want: settled + ", a, c, b"},
-		"a restore skips them":            {cluster: &cluster{skip: true, fails: "manifest a"}, want: settled},
-		"shared steps go first":           {cluster: &cluster{program: true}, want: settled + ", program, a, c, b"},
+		"applications follow the cluster": {cluster: &cluster{}, want: settled + ", a, c, b, last"},
+		"a restore skips them": {cluster: &cluster{skip: true, fails: "manifest a"},
+			want: settled + ", last"},
+		"shared steps go first": {cluster: &cluster{program: true},
+			want: settled + ", program, a, c, b, last"},
 		"a failed shared step names its host": {cluster: &cluster{program: true, fails: "program"},
 			want: settled + ", program fails, a, c, b", wantErr: upToDate + "m1: program: rejected"},
 		"a failed step": {cluster: &cluster{fails: "manifest a"}, want: settled + ", a fails, c",
@@ -249,7 +251,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 				})}},
 		"a probe that never passes is awaited once": {cluster: &cluster{hangs: "manifest a"}, want: settled + ", a, c",
 			wantErr: "still unhealthy after 20s: ready never: crash-looping" + skipsB, within: userTimeout + 5*time.Second},
-		"a change that could not be previewed": {want: settled + ", c, a, b",
+		"a change that could not be previewed": {want: settled + ", c, a, b, last",
 			cluster: &cluster{observe: observing("manifest a",
 				func(c *cluster, _ context.Context, o *resource.Observed) error {
 					if !c.finished("manifest c") {
@@ -259,18 +261,18 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 				})}},
 
 		"an announced deletion": {cluster: &cluster{observe: deletes([]string{"x", "y"}, []string{"x"})},
-			want: settled + ", a, c, b"},
+			want: settled + ", a, c, b, last"},
 		"an unannounced deletion": {cluster: &cluster{observe: deletes([]string{"x"}, []string{"x", "y"})},
 			want: settled + ", c", wantErr: upToDate + "manifest a: stopped before deletions that were not in the plan: y."},
 
 		"the resources of applications are no orphans": {cluster: &cluster{owned: []string{"manifest a", "junk"}},
-			want: "one, remove junk, two, verify, last, a, c, b"},
+			want: "one, remove junk, two, verify, a, c, b, last"},
 		"a replaced resource stays until its step is done": {cluster: &cluster{owned: []string{"tool"}},
-			want: settled + ", a, c, b, remove tool"},
+			want: settled + ", a, c, b, remove tool, last"},
 
 		"an unrelated failure": {cluster: &cluster{fails: "two"}, want: "one, two fails, a, c, b",
 			wantErr: "m1: two: rejected"},
-		"an unreachable host": {cluster: &cluster{lost: "m2"}, want: settled + ", a, c, b",
+		"an unreachable host": {cluster: &cluster{lost: "m2"}, want: settled + ", a, c, b, last",
 			wantErr: "no route to host"},
 		"a failed verification": {cluster: &cluster{}, verify: errors.New("no Pod network"),
 			want: "one, two, verify, a, c, b", wantErr: "no Pod network"},

@@ -27,6 +27,8 @@ type Loop struct {
 	ConfirmRemovals func(*ProtectedError) error
 	// Steps holds further options for running steps. The zero value is valid.
 	Steps run.Options
+	// Recorder writes the run into the history. It may be nil.
+	Recorder *Recorder
 	Hooks
 }
 
@@ -53,15 +55,28 @@ type progress struct {
 	// applications is the part of the first plan that concerns manifests and charts. It is nil if the operation does
 	// not apply them.
 	applications *plan.Plan
+	// last is the plan of the Complete.Last steps, once only the applications precede them. recordedSuccess is true
+	// once it has run.
+	last            *plan.Plan
+	recordedSuccess bool
 }
 
 // Run plans and runs an operation, and those that follow it, until they are finished. It returns the last snapshot. If
 // ctx is canceled, the steps in progress on the hosts are completed.
 func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
 	var at progress
+	err := l.runOperations(ctx, op, &at)
+	l.Recorder.end(ctx, &at, err)
+	return at.latest.Snapshot, err
+}
+
+func (l Loop) runOperations(ctx context.Context, op Operation, at *progress) error {
 	var failures []error
 	for op != nil {
-		err := l.finishApplications(ctx, op, &at, l.finish(ctx, op, &at))
+		err := l.finishApplications(ctx, op, at, l.finish(ctx, op, at))
+		if failure := l.recordSuccess(ctx, at); failure != nil {
+			err = failure
+		}
 		r := at.latest.Round
 		if failure, ok := errors.AsType[roundError](err); ok {
 			if err = r.explain(failure.error); r.KeepGoing {
@@ -72,14 +87,14 @@ func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
 			if len(failures) > 0 && !errors.Is(err, ErrInterrupted) {
 				err = errors.Join(append(failures, err)...)
 			}
-			return at.latest.Snapshot, err
+			return err
 		}
 		if r.Irreversible {
 			ctx = context.WithoutCancel(ctx)
 		}
 		op = r.Then
 	}
-	return at.latest.Snapshot, errors.Join(failures...)
+	return errors.Join(failures...)
 }
 
 // roundError marks the failure of a partial round, as opposed to an interrupt or a refusal to go on.
@@ -97,7 +112,7 @@ func (r Round) explain(err error) error {
 // finish plans and runs the rounds of one operation, without its application steps.
 func (l Loop) finish(ctx context.Context, op Operation, at *progress) error {
 	at.agreed, at.result, at.changed = nil, run.Result{}, map[string]bool{}
-	at.ran, at.applications = false, nil
+	at.ran, at.applications, at.last, at.recordedSuccess = false, nil, nil, false
 	for round := 1; round <= maxRounds; round++ {
 		if at.stale {
 			if err := l.Target.Refresh(ctx); err != nil {
@@ -210,6 +225,10 @@ func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (fini
 			return false, err
 		}
 	}
+	if settled {
+		at.last = new(*p)
+		p.Steps = withoutStep(slices.Clone(p.Steps), c.Last)
+	}
 	work := countWork(p)
 	if work == 0 {
 		return true, l.nothingLeft(at)
@@ -221,15 +240,35 @@ func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (fini
 	if at.result.Done == 0 || hasPermanentFailure(at.result) && !(c.Urgent && l.rotationAdvanced(ctx, op, at)) {
 		return false, &IncompleteError{p, at.result, at.latest.canRollBack}
 	}
-	if settled { // the last steps change nothing else, so there is no need to plan again
-		p.Steps = withoutStep(p.Steps, c.Last)
-		return true, l.nothingLeft(at)
-	}
 	return false, nil
+}
+
+// recordSuccess runs the Complete.Last steps if they are due. They change nothing else, so no further plan follows.
+func (l Loop) recordSuccess(ctx context.Context, at *progress) error {
+	p := at.last
+	if p == nil {
+		return nil
+	}
+	p.Missing = at.latest.plan.Missing // includes the hosts that were lost during the applications
+	p.Steps = slices.DeleteFunc(p.Steps, func(s plan.StepChange) bool { return p.Missing[s.Host] != "" })
+	if work := countWork(p); work > 0 {
+		l.event(event.Event{Kind: event.RoundStarted, Total: work})
+		if err := l.runSteps(ctx, at, p); err != nil {
+			return err
+		}
+		if at.result.Done == 0 || hasPermanentFailure(at.result) {
+			return &IncompleteError{p, at.result, at.latest.canRollBack}
+		}
+	}
+	at.recordedSuccess = true
+	return nil
 }
 
 // runSteps runs a plan.
 func (l Loop) runSteps(ctx context.Context, at *progress, p *plan.Plan) (err error) {
+	if err := l.Recorder.beforeSteps(ctx, at.latest, p); err != nil {
+		return err
+	}
 	o := l.Steps
 	o.Host, o.Events, o.Interrupt, o.Broken = l.Target.Host, l.Events, ctx.Done(), at.result.Broken
 	at.stale, at.ran = true, true

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -54,7 +55,12 @@ type Round struct {
 type Complete struct {
 	// Hosts lists the hosts that the round covers, in display order.
 	Hosts []string
-	// Last names the steps that record success. They run only when all other work is done and Hooks.Verify passes.
+	// File is the cluster file that becomes a revision if the run changes anything. Restored holds the files of the
+	// backup, if the round completes a restore.
+	File     []byte
+	Restored history.Backup
+	// Last names the steps that record success. They run only when all other work is done, Hooks.Verify passes, and
+	// all manifests and charts are applied.
 	Last string
 	// Reversible is true if applying what the Last steps recorded earlier rolls the change back.
 	Reversible bool

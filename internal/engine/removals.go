@@ -125,6 +125,7 @@ func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
 // backUp runs the attempts until one succeeds. It does not observe them first: hosts may request the secrets
 // of only the steps that were observed last, and those of the confirmed plan have yet to run.
 func (l Loop) backUp(ctx context.Context, attempts []plan.Step) error {
+	l.Recorder = nil // a backup does not change the cluster
 	var failures []string
 	for _, s := range attempts {
 		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{{Step: s, ID: s.StepID,

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/revisions"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
@@ -33,6 +34,9 @@ type Options struct {
 	Events event.Sink
 	// Holder identifies the owner of the host locks. Holder.Run is the ID of this run.
 	Holder agent.Holder
+	// Version is the version of this program. AllowOlder lets it change a cluster that a newer version has changed.
+	Version    string
+	AllowOlder bool
 	// LockTimeout limits the wait for another run that holds the locks. If it is 0, the session waits until the context
 	// is done.
 	LockTimeout time.Duration
@@ -56,6 +60,8 @@ type Session struct {
 	blobs *fleet.Blobs
 	keys  *keyring.Keyring
 	fresh string // the ID to use for a new cluster
+	// revisions holds the history, as far as snapshots have read it.
+	revisions *revisions.Store
 	// The left field holds the hosts to remove because they are no longer in the cluster file, by name.
 	left map[string]facts.InventoryHost
 	// renamed holds the machines that are being removed under their old names, keyed by their new names.
@@ -79,6 +85,7 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 		return s.fleet.Shared(ctx, host)
 	})
 	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
+	s.revisions = revisions.New(s.fleet, s.warn)
 	begin := s.fleet.GatherFacts
 	if o.LockFirst {
 		begin = s.fleet.ConnectAll
@@ -154,17 +161,26 @@ func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 
 // Plan returns the plan of an operation's first round. It takes no locks and changes nothing.
 func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
-	return Loop{Target: s, Force: s.o.Force}.Plan(ctx, op)
+	p, err := Loop{Target: s, Force: s.o.Force}.Plan(ctx, op)
+	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
+		p.Problems = append(p.Problems, plan.Finding{Careful: true, Message: outdated.Error()})
+	}
+	return p, err
 }
 
 // Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
-	return Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks,
-		ConfirmRemovals: s.o.ConfirmRemovals}.Run(ctx, op)
+	v, err := Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks,
+		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder()}.Run(ctx, op)
+	if superseded := s.fleet.Superseded(); err != nil && superseded != nil {
+		return v, superseded // every remaining step failed for this reason
+	}
+	return v, err
 }
 
 // Lock takes the locks of a majority of the control-plane and etcd hosts. If another run holds them, Lock reports this
-// and waits for at most Options.LockTimeout. It then gathers facts, because that run may have changed the hosts.
+// and waits for at most Options.LockTimeout. It then gathers facts, because that run may have changed the hosts. It
+// fails if a newer Kubewright has changed the cluster.
 func (s *Session) Lock(ctx context.Context) error {
 	return s.LockMajority(ctx, s.o.Cluster.CoreHosts())
 }
@@ -174,6 +190,10 @@ func (s *Session) LockMajority(ctx context.Context, hosts []v1alpha1.Host) error
 	if err := s.fleet.LockMajority(ctx, hosts, s.o.Holder, s.o.LockTimeout); err != nil {
 		return err
 	}
+	if err := s.checkVersion(s.fleet.LastRuns()); err != nil {
+		return err
+	}
+	s.revisions = revisions.New(s.fleet, s.warn)
 	return s.Refresh(ctx)
 }
 

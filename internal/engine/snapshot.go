@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/component/etcd"
@@ -54,6 +55,8 @@ type Snapshot struct {
 	Cluster *cluster.Cluster
 	// Stored holds the settings that the cluster remembers from earlier applies.
 	Stored cluster.Stored
+	// History holds the revisions, including that of this run once it has changed something.
+	History history.Log
 	// Hosts holds the facts of the reachable hosts in the cluster file, and Former those of the other connected hosts.
 	Hosts, Former map[string]facts.Host
 	// Missing holds the reason for each host in the cluster file that is unreachable, and FormerMissing for the others.
@@ -94,6 +97,9 @@ func (s *Session) Snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	s.blobs.Share(shareAddresses(v.Cluster))
 	v.ID, v.Conflicts = inventory.Identify(v.Cluster, v.Hosts, cmp.Or(needs.ClusterID, s.fresh))
 	v.Leaving = s.leavers(v.ID)
+	if err := s.observeHistory(ctx, &v); err != nil {
+		return v, err
+	}
 	if needs.Keys {
 		if v.External, v.ExternalErrors, err = s.queryExternalEtcd(ctx, v); err != nil {
 			return v, err

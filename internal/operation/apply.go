@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component"
@@ -29,10 +31,11 @@ type Apply struct {
 	// Bundles lists all available bundles, newest first.
 	Bundles []*bundle.Bundle
 
-	// A restore sets clusterID, and restoring until the API servers run again, then restored.
+	// A restore sets clusterID and backup, and restoring until the API servers run again, then restored.
 	clusterID string
 	restoring *component.Restore
 	restored  *component.Restored
+	backup    history.Backup
 }
 
 // Needs implements Operation.
@@ -44,9 +47,14 @@ func (a Apply) Needs() engine.Needs {
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	c := v.Cluster
-	var interrupted []plan.Finding
+	var interrupted, undone []plan.Finding
 	if a.restoring == nil && a.restored == nil {
 		interrupted = preflight.InterruptedRestore(c, v.Hosts)
+		for _, warning := range v.History.Review(a.File, c.Cluster) {
+			undone = append(undone, plan.Finding{Careful: true, Message: warning})
+		}
+	} else if a.backup.MayLackOwnership() {
+		v.Stored.Inherited, _ = v1alpha1.Parse("", a.backup.ClusterFile) // an invalid file proves no ownership
 	}
 	steps := inventory.IdentitySteps(c, v.Hosts, v.ID)
 	var ofComponents []plan.Finding
@@ -66,7 +74,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), Urgent: v.Keys.Compromised,
-		SkipApplications: a.restored != nil}
+		SkipApplications: a.restored != nil, File: a.File, Restored: a.backup}
 	if v.Keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	}
@@ -78,6 +86,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
 		ofInventory, ofFiles, v.Preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
+	r.Findings = append(r.Findings, undone...)
 	for i, g := range r.Groups {
 		if whole.Urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
 			r.Groups[i].StopAfter = g.AtOnce + 1

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -22,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // RestorePreview describes the effects of a restore.
@@ -171,6 +173,8 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},
 	}}
 	op.apply.clusterID = a.ClusterID
+	op.apply.backup = history.Backup{Log: a.Files[agent.HistoryLogFile].Content,
+		ClusterFile: a.Files[files.ClusterFilePath].Content, Time: a.Time}
 	preview := RestorePreview{Backup: a.Info}
 	for _, f := range v.Hosts {
 		switch was := f.Kubernetes.Restoring; {

@@ -59,7 +59,7 @@ func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 	}
 	owner = m.known[m.owners[machine][0]]
 	stays := m.cluster.Host(owner.Name)
-	return owner, hadCoreRole(owner) || own.Machine != "" && own.Address == h.Address ||
+	return owner, HadCoreRole(owner) || own.Machine != "" && own.Address == h.Address ||
 		stays != nil && stays.Address == owner.Address
 }
 

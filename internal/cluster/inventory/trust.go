@@ -79,7 +79,7 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 		if h.Left {
 			continue
 		}
-		if hadCoreRole(h) {
+		if HadCoreRole(h) {
 			trust(name)
 		}
 		for _, a := range h.InternalAddresses {
@@ -103,8 +103,8 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 	return trusted
 }
 
-// hadCoreRole reports whether an inventory entry is that of a control plane or etcd host.
-func hadCoreRole(h facts.InventoryHost) bool {
+// HadCoreRole reports whether an inventory entry is that of a control plane or etcd host.
+func HadCoreRole(h facts.InventoryHost) bool {
 	return slices.Contains(h.Roles, string(v1alpha1.ControlPlane)) || slices.Contains(h.Roles, string(v1alpha1.Etcd))
 }
 

@@ -281,5 +281,6 @@ func Files() []string {
 	}
 	list = append(list, credential.SharedFiles()...)
 	list = append(list, rotation.RecordPath)
-	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, agent.InventoryFile)
+	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, agent.InventoryFile,
+		agent.HistoryLogFile)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -38,6 +39,7 @@ type Fleet struct {
 	expectsReboots bool
 	// relocking is a semaphore that is held while lost locks are reacquired.
 	relocking chan struct{}
+	fence     fence
 
 	mu        sync.Mutex
 	holder    *agent.Holder // owner of the run's locks; nil until they are taken
@@ -76,7 +78,8 @@ func (m *member) release() { <-m.held }
 
 func New(hosts []v1alpha1.Host, connect Connect, blobs agent.Blobs, keys agent.Keys, events event.Sink) *Fleet {
 	f := &Fleet{connect: connect, blobs: blobs, keys: keys, events: events, members: map[string]*member{},
-		relocking: make(chan struct{}, 1), locked: map[string]*agent.Client{}}
+		relocking: make(chan struct{}, 1), locked: map[string]*agent.Client{},
+		fence: fence{known: map[*member]history.LastRun{}, resets: map[*member]bool{}}}
 	for _, h := range hosts {
 		f.members[h.Name] = newMember(h)
 	}
@@ -231,6 +234,9 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 	f.mu.Unlock()
 	if holder == nil {
 		return nil, errors.New("internal error, please report it: the run holds no locks")
+	}
+	if err := f.Superseded(); err != nil {
+		return nil, err
 	}
 	if err := f.restoreMajority(ctx, *holder); err != nil {
 		return nil, err

@@ -29,6 +29,9 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 		}
 		coreHosts, names = append(coreHosts, k), append(names, h.Name)
 	}
+	f.mu.Lock()
+	f.coreHosts = names
+	f.mu.Unlock()
 	// The timeout covers only the wait for another run, not the work before and after it.
 	waiting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -46,9 +49,10 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 	if err != nil {
 		return err
 	}
-	if err := f.lockRemaining(ctx, holder, names); err != nil {
+	if err := f.lockRemaining(ctx, holder); err != nil {
 		return err
 	}
+	f.fence.arm()
 	f.Event(event.Event{Kind: event.LockTaken})
 	return nil
 }
@@ -70,9 +74,9 @@ func compareAddresses(a, b string) int {
 
 // lockRemaining records the lock owner and locks all reachable hosts that are not locked yet. This ensures that work
 // left in progress by another run has finished before any host is observed.
-func (f *Fleet) lockRemaining(ctx context.Context, h agent.Holder, coreHosts []string) error {
+func (f *Fleet) lockRemaining(ctx context.Context, h agent.Holder) error {
 	f.mu.Lock()
-	f.holder, f.coreHosts = &h, coreHosts
+	f.holder = &h
 	f.mu.Unlock()
 	return f.each(ctx, func(m *member) {
 		if m.acquire(ctx) != nil {
@@ -124,6 +128,8 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 		}
 		busy, err := lockHost{f, f.members[name]}.Lock(ctx, h)
 		switch {
+		case f.Superseded() != nil:
+			return f.Superseded()
 		case err != nil:
 			unreachable = append(unreachable, err)
 		case busy != nil && busy.Run != h.Run:
@@ -158,10 +164,7 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 		case err != nil:
 			return err
 		case busy == nil:
-			f.mu.Lock()
-			f.locked[m.host.Name] = m.client
-			f.mu.Unlock()
-			return nil
+			return f.acceptLock(ctx, m, h)
 		case time.Since(start) > agentExitTime:
 			return &run.BusyError{Host: m.host.Name, Holder: *busy}
 		}
@@ -178,6 +181,23 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// acceptLock counts a lock that was just taken as held, unless the host shows that this run is superseded. The caller
+// must have called m.acquire.
+func (f *Fleet) acceptLock(ctx context.Context, m *member, h agent.Holder) error {
+	f.mu.Lock()
+	core := slices.Contains(f.coreHosts, m.host.Name)
+	f.mu.Unlock()
+	if core {
+		if err := f.checkFence(ctx, m, h); err != nil {
+			return err
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.locked[m.host.Name] = m.client
+	return nil
 }
 
 // lockHost locks and unlocks a control-plane or etcd host.
@@ -199,9 +219,7 @@ func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, erro
 	}
 	busy, err := l.m.client.Lock(ctx, h)
 	if busy == nil && err == nil {
-		l.f.mu.Lock()
-		l.f.locked[l.m.host.Name] = l.m.client
-		l.f.mu.Unlock()
+		err = l.f.acceptLock(ctx, l.m, h)
 	}
 	return busy, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 )
 
 // LockHost is a host that can be locked. It is implemented by agent.Client.
@@ -30,6 +31,22 @@ type BusyError struct {
 
 func (e *BusyError) Error() string {
 	return fmt.Sprintf("another run holds the lock on %s: %s", e.Host, e.Holder)
+}
+
+// SupersededError reports that another run changed the cluster while this run had lost its locks.
+type SupersededError struct {
+	Host string
+	// By is the other run. It is zero if the host has lost its record, as it does in a reset.
+	By history.Run
+}
+
+func (e *SupersededError) Error() string {
+	what := e.Host + " was reset or lost its records"
+	if e.By.ID != "" {
+		what = fmt.Sprintf("another run changed the cluster (%s)", e.By)
+	}
+	return fmt.Sprintf("stopped because the plan is out of date: while this run was disconnected, %s. Check "+
+		"\"kubewright history\" for changes that your cluster file lacks, then run the command again", what)
 }
 
 // FewLocksError reports that too few control plane and etcd hosts are reachable to lock a majority of them.

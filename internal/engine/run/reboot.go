@@ -44,7 +44,8 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node) (Host, error) {
 // help.
 func (e *execution) checkBooted(n *node) (h Host, why string, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
-	if _, busy := errors.AsType[*BusyError](err); busy {
+	_, superseded := errors.AsType[*SupersededError](err)
+	if _, busy := errors.AsType[*BusyError](err); busy || superseded {
 		return nil, "", err
 	}
 	if err != nil {

@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/revisions"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// Fence records which run changes the cluster, so that a run which lost its locks notices. fleet.Fleet implements it.
+type Fence interface {
+	RecordRun(ctx context.Context, host string, self history.Run) error
+	ExpectReset(host string)
+	Superseded() error
+}
+
+// Recorder writes one run into the cluster's history. A failure to write is only a warning, because a full disk must
+// not prevent a repair. A nil Recorder records nothing.
+type Recorder struct {
+	Run history.Run
+	// Spec is the parsed cluster file, with all its hosts.
+	Spec  *v1alpha1.Cluster
+	Store *revisions.Store
+	Fence Fence
+	Warn  func(string)
+
+	// begun is true once the run has a revision.
+	begun bool
+	// keepers holds the hosts that were last chosen to keep the history, and whether each keeps the cluster files.
+	keepers map[string]bool
+	warned  sync.Map // by host
+}
+
+// beforeSteps records the run before a plan of the round runs. Hosts that missed the record get it before the next.
+func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.Plan) error {
+	if r == nil {
+		return nil
+	}
+	blocked := p.BlockedHosts()
+	mayRun := func(s plan.StepChange) bool { return s.Work() && blocked[""] == "" && blocked[s.Host] == "" }
+	if !slices.ContainsFunc(p.Steps, mayRun) {
+		return nil
+	}
+	if c := round.Complete; c != nil && len(c.File) > 0 && !r.begun {
+		log := r.Store.Log().Restore(c.Restored).Begin(r.Run, c.File, r.Spec)
+		log.Cluster, r.begun = round.ID, true
+		r.Store.Update(log, c.File, c.Restored.ClusterFile)
+	}
+	r.keepers = keepers(round)
+	r.onKeepers(ctx, func(host string) error {
+		if err := r.Fence.RecordRun(ctx, host, r.Run); err != nil || !r.begun {
+			return err
+		}
+		return r.Store.Save(ctx, host, r.keepers[host])
+	})
+	for _, s := range p.Steps {
+		if s.Reset {
+			r.Fence.ExpectReset(s.Host)
+		} else if r.begun && mayRun(s) && slices.ContainsFunc(s.Changes, removesClusterFile) {
+			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, false))
+		}
+	}
+	return r.Fence.Superseded()
+}
+
+// removesClusterFile reports whether a change shows that its host is no longer a control plane.
+func removesClusterFile(c plan.ResourceChange) bool {
+	return c.Action == plan.Remove && c.Resource == files.File{Path: files.ClusterFilePath}.ID()
+}
+
+// end records the result of the run. A run that changed nothing adds no revision, but may have found that an earlier
+// run's work is complete.
+func (r *Recorder) end(ctx context.Context, at *progress, err error) {
+	c := at.latest.Complete
+	if r == nil || !r.begun && (err != nil || c == nil || len(c.File) == 0) {
+		return
+	}
+	log := r.Store.Log()
+	if r.begun {
+		log = log.End(resultOf(ctx, err))
+	}
+	if at.latest.plan != nil {
+		log.Cluster, r.keepers = cmp.Or(log.Cluster, at.latest.ID), keepers(at.latest)
+	}
+	if at.latest.appliesApplications() && (err == nil || at.recordedSuccess) {
+		if log = log.Converged(r.Spec); err == nil {
+			log.Inherited = ""
+		}
+	}
+	r.Store.Update(log)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)
+	defer cancel()
+	r.onKeepers(ctx, func(host string) error { return r.Store.Save(ctx, host, r.keepers[host]) })
+}
+
+// resultTime limits how long the end of a run waits for hosts to store its result.
+const resultTime = 15 * time.Second
+
+func resultOf(ctx context.Context, err error) history.Result {
+	switch {
+	case err == nil:
+		return history.Succeeded
+	case ctx.Err() != nil:
+		return history.Interrupted
+	}
+	return history.Failed
+}
+
+// keepers returns the control plane and etcd hosts that a round may write to, and whether each is a control plane.
+func keepers(round plannedRound) map[string]bool {
+	hosts, blocked := map[string]bool{}, round.plan.BlockedHosts()
+	for _, h := range round.Cluster.CoreHosts() {
+		f, reachable := round.Hosts[h.Name]
+		member := f.Identity.Cluster == round.ID || f.Identity.Cluster == "" && round.Complete != nil
+		if reachable && round.ID != "" && member && blocked[h.Name] == "" && round.plan.Missing[h.Name] == "" {
+			hosts[h.Name] = slices.Contains(h.Roles, v1alpha1.ControlPlane)
+		}
+	}
+	return hosts
+}
+
+func (r *Recorder) onKeepers(ctx context.Context, write func(host string) error) {
+	var writers sync.WaitGroup
+	for host := range r.keepers {
+		writers.Go(func() { r.report(ctx, host, write(host)) })
+	}
+	writers.Wait()
+}
+
+// report warns once per host about a failed write, unless the run reports the cause anyway.
+func (r *Recorder) report(ctx context.Context, host string, err error) {
+	if err == nil || isLost(err) || ctx.Err() != nil || r.Fence.Superseded() != nil {
+		return
+	}
+	if _, again := r.warned.LoadOrStore(host, true); !again {
+		r.Warn(fmt.Sprintf("%s: this run is missing from the host's copy of the history: %v", host, err))
+	}
+}
+
+// StoredSettings returns the settings that a loaded history holds.
+func StoredSettings(ctx context.Context, store *revisions.Store) (cluster.Stored, error) {
+	log := store.Log()
+	stored := cluster.Stored{DeletionProtection: log.DeletionProtection}
+	if log.Inherited == "" {
+		return stored, nil
+	}
+	file, err := store.File(ctx, log.Inherited)
+	if err != nil && !errors.Is(err, revisions.ErrNoCopy) {
+		return stored, err
+	}
+	stored.Inherited, _ = v1alpha1.Parse("", file) // a lost or invalid file proves no ownership
+	return stored, nil
+}

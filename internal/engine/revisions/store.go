@@ -1,0 +1,230 @@
+// Package revisions reads and writes the copies of a cluster's history. Control plane and etcd hosts keep the log, so
+// that every majority of them has the newest. Only control planes keep the cluster files.
+package revisions
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+)
+
+// Hosts gives access to the files of the history on each host. fleet.Fleet implements it.
+type Hosts interface {
+	ReadHistory(ctx context.Context, host string, names ...string) (protocol.ReadHistoryReply, error)
+	WriteHistory(ctx context.Context, host, name string, content []byte) error
+}
+
+// ErrNoCopy reports that no host that was read has an intact copy of a cluster file.
+var ErrNoCopy = errors.New("no reachable control plane node has a copy of the cluster file")
+
+// Store is one run's view of the history. It reads each host once. Save may be called concurrently for different
+// hosts; no other concurrent use is safe.
+type Store struct {
+	hosts Hosts
+	warn  func(string)
+	log   history.Log
+	// updated is true once the run has changed the log, which is then newer than every copy.
+	updated bool
+
+	mu     sync.Mutex
+	copies map[string]protocol.ReadHistoryReply
+	// files holds the cluster files that were read or added, by name.
+	files map[string][]byte
+}
+
+// New returns a Store that has not read any host. It reports damaged copies to warn.
+func New(hosts Hosts, warn func(string)) *Store {
+	return &Store{hosts: hosts, warn: warn, copies: map[string]protocol.ReadHistoryReply{}, files: map[string][]byte{}}
+}
+
+// Log returns the newest log.
+func (s *Store) Log() history.Log { return s.log }
+
+// LastRuns returns each host's record of the last run.
+func (s *Store) LastRuns() (list []history.LastRun) {
+	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
+		list = append(list, history.ParseLastRun(s.copies[host].Files[protocol.HistoryLastRun]))
+	}
+	return list
+}
+
+// Load reads those of the hosts that were not read before. If a host cannot be read and the others have no history,
+// it fails, because the history is then unknown.
+func (s *Store) Load(ctx context.Context, clusterID string, hosts []string) error {
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+		_, read := s.copies[host]
+		return read
+	})
+	errs := make([]error, len(hosts))
+	var readers sync.WaitGroup
+	for i, host := range hosts {
+		readers.Go(func() { _, errs[i] = s.copyOn(ctx, host) })
+	}
+	readers.Wait()
+	if s.updated || len(hosts) == 0 {
+		return nil
+	}
+	s.log = s.newestLog(clusterID)
+	if err := s.importUnrecorded(ctx); err != nil {
+		return err
+	}
+	if len(s.log.Revisions) == 0 {
+		return errors.Join(errs...)
+	}
+	return nil
+}
+
+// copyOn returns a host's copy, which it reads on first use.
+func (s *Store) copyOn(ctx context.Context, host string) (protocol.ReadHistoryReply, error) {
+	s.mu.Lock()
+	c, read := s.copies[host]
+	s.mu.Unlock()
+	if read {
+		return c, nil
+	}
+	c, err := s.hosts.ReadHistory(ctx, host, protocol.HistoryLog, protocol.HistoryLastRun)
+	if err == nil {
+		s.setCopy(host, c)
+	}
+	return c, err
+}
+
+func (s *Store) setCopy(host string, c protocol.ReadHistoryReply) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.copies[host] = c
+}
+
+func (s *Store) newestLog(clusterID string) (newest history.Log) {
+	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
+		c := s.copies[host]
+		content, exists := c.Files[protocol.HistoryLog]
+		log, err := history.Parse(content)
+		if exists && err != nil {
+			c.Unreadable = append(slices.Clip(c.Unreadable), protocol.HistoryLog+": "+err.Error())
+		}
+		for _, why := range c.Unreadable {
+			s.warn(fmt.Sprintf("%s: ignoring a damaged copy of the history in %s: %s", host, protocol.HistoryDir, why))
+		}
+		if log.Cluster == clusterID && log.Serial > newest.Serial {
+			newest = log
+		}
+	}
+	return newest
+}
+
+// importUnrecorded adds the last applied cluster file to the log, unless a revision has it. Control planes that missed
+// runs have an older file, which must not count.
+func (s *Store) importUnrecorded(ctx context.Context) error {
+	var newest protocol.ReadHistoryReply
+	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
+		if c := s.copies[host]; c.Applied != "" && (newest.Applied == "" || c.AppliedAt.After(newest.AppliedAt)) {
+			newest = c
+		}
+	}
+	if newest.Applied == "" || newest.AppliedAt.Before(s.log.Latest().Time) ||
+		slices.Contains(s.log.Files(), newest.Applied) {
+		return nil
+	}
+	file, err := s.File(ctx, newest.Applied)
+	if err == nil {
+		s.log = s.log.Import(file, newest.AppliedAt)
+	}
+	return err
+}
+
+// File returns a cluster file from any host that has an intact copy.
+func (s *Store) File(ctx context.Context, name string) ([]byte, error) {
+	s.mu.Lock()
+	content, known := s.files[name]
+	copies := maps.Clone(s.copies)
+	s.mu.Unlock()
+	if known {
+		return content, nil
+	}
+	failure := ErrNoCopy
+	for _, host := range slices.Sorted(maps.Keys(copies)) {
+		if c := copies[host]; c.Applied != name && !slices.Contains(c.Names, name) {
+			continue
+		}
+		reply, err := s.hosts.ReadHistory(ctx, host, name)
+		if content := reply.Files[name]; err != nil {
+			failure = err
+		} else if history.FileName(content) == name {
+			s.mu.Lock()
+			s.files[name] = content
+			s.mu.Unlock()
+			return content, nil
+		}
+	}
+	return nil, failure
+}
+
+// Update replaces the log in memory. The files are the cluster files that it newly refers to.
+func (s *Store) Update(log history.Log, files ...[]byte) {
+	for _, content := range files {
+		s.files[history.FileName(content)] = content
+	}
+	if !reflect.DeepEqual(log, s.log) {
+		// The time orders logs that have diverged, such as those of hosts that return after an etcd recovery.
+		log.Serial = max(log.Serial+1, time.Now().UnixMilli())
+		s.log, s.updated = log, true
+	}
+}
+
+// Save brings a host's copy up to date, and writes nothing if it already is. If withFiles is false, the host keeps no
+// cluster files. Files are written before the log that refers to them, and removed after it.
+func (s *Store) Save(ctx context.Context, host string, withFiles bool) error {
+	c, err := s.copyOn(ctx, host)
+	if err != nil || len(s.log.Revisions) == 0 {
+		return err
+	}
+	var wanted []string
+	if withFiles {
+		if wanted, err = s.saveFiles(ctx, host, c.Names); err != nil {
+			return err
+		}
+	}
+	log, err := json.Marshal(s.log)
+	if err == nil && !bytes.Equal(log, c.Files[protocol.HistoryLog]) {
+		err = s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, log)
+	}
+	for _, name := range c.Names {
+		if err == nil && path.Ext(name) == ".yaml" && !slices.Contains(wanted, name) {
+			err = s.hosts.WriteHistory(ctx, host, name, nil)
+		}
+	}
+	if err == nil {
+		c.Names, c.Files = wanted, map[string][]byte{protocol.HistoryLog: log}
+		s.setCopy(host, c)
+	}
+	return err
+}
+
+// saveFiles writes the cluster files that a host lacks, and returns those of the log that it then has.
+func (s *Store) saveFiles(ctx context.Context, host string, present []string) (saved []string, err error) {
+	for _, name := range s.log.Files() {
+		if !slices.Contains(present, name) {
+			content, err := s.File(ctx, name)
+			if err != nil {
+				continue // a later run copies the file, if a host that has it returns
+			}
+			if err := s.hosts.WriteHistory(ctx, host, name, content); err != nil {
+				return nil, err
+			}
+		}
+		saved = append(saved, name)
+	}
+	return saved, nil
+}
