@@ -129,7 +129,7 @@ Exit codes:
 	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
 		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(),
 		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
-		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
+		newHistory(deps), newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newVersion())
 	walk(root, addFileFlag)

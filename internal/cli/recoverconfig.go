@@ -21,8 +21,9 @@ func newRecoverConfig(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
 	var from, key, out string
 	var healthy bool
+	var revision int
 	c := &cobra.Command{
-		Use:   "recover-config {--from HOST | --last-healthy [FILE]}",
+		Use:   "recover-config [FILE]",
 		Short: "Restore cluster.yaml from a control plane node",
 		Long: `Recovers the most recently applied cluster file, exactly as it was, including comments. Every apply
 stores a copy on the control plane nodes, so SSH access to one of them (--from) is enough. An existing file is never
@@ -34,20 +35,27 @@ files. Each missing file is listed, along with any place on the hosts that has i
 the cluster file.
 
 With --last-healthy, it prints the cluster file from the last run that left the cluster healthy. Use it to undo a
-bad setting. The hosts are read from the local cluster file (default cluster.yaml), unless you pass --from. To write
-the result to a new file, pass --out.`,
+bad setting. With --revision, it prints the file of a revision that "kubewright history" lists. For both, the hosts
+are read from the local cluster file (default cluster.yaml), unless you pass --from. To write the result to a new
+file, pass --out.`,
 		Example: `  kubewright recover-config --from admin@192.0.2.11
   kubewright recover-config --from root@cp2.example.com:2222 \
     --key ~/.ssh/rescue --out prod.yaml
-  kubewright recover-config --last-healthy --out last-healthy.yaml`,
+  kubewright recover-config --last-healthy --out last-healthy.yaml
+  kubewright recover-config --revision 7 --out revision-7.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			switch {
-			case !healthy && from == "":
+			if err := checkRevisionFlags(c, "revision"); err != nil {
+				return err
+			}
+			switch earlier := healthy || revision != 0; {
+			case healthy && revision != 0:
+				return cmdline.Usagef("specify either --last-healthy or --revision")
+			case !earlier && from == "":
 				return cmdline.Usagef("specify a reachable control plane node with --from [USER@]HOST[:PORT]")
-			case len(args) > 0 && (!healthy || from != ""):
-				return cmdline.Usagef("a cluster file can be given only with --last-healthy and without --from")
-			case healthy && !c.Flags().Changed("out"):
+			case len(args) > 0 && (!earlier || from != ""):
+				return cmdline.Usagef("a cluster file can be given only with --last-healthy or --revision, and without --from")
+			case earlier && !c.Flags().Changed("out"):
 				out = "-" // Print to standard output, because the default path holds the faulty cluster file.
 			}
 			in, host, err := recoverySource(c, args, from, key)
@@ -64,9 +72,15 @@ the result to a new file, pass --out.`,
 			}
 			defer w.Close()
 			var r operation.StoredConfig
-			if healthy {
+			switch {
+			case revision != 0:
+				var h operation.History
+				if h, err = readHistory(c, w); err == nil {
+					r, err = h.File(c.Context(), revision)
+				}
+			case healthy:
 				r, err = operation.LastHealthy(c.Context(), w.Session)
-			} else {
+			default:
 				r, err = operation.ReadStoredConfig(c.Context(), w.Session, host, false)
 			}
 			if err != nil {
@@ -82,6 +96,8 @@ the result to a new file, pass --out.`,
 	c.Flags().StringVarP(&out, "out", "o", clusterFile, "file to write, or - for standard output")
 	c.Flags().BoolVar(&healthy, "last-healthy", false,
 		"recover the last cluster file that left the cluster healthy; prints it unless --out is given")
+	c.Flags().IntVar(&revision, "revision", 0,
+		"recover the cluster file of this revision; prints it unless --out is given")
 	f.addHosts(c)
 	return c
 }
@@ -142,6 +158,8 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 	when := "as last applied"
 	if healthy {
 		when = "last healthy at " + r.Written.UTC().Format("2006-01-02 15:04 UTC")
+	} else if r.Revision != 0 {
+		when = fmt.Sprint("revision ", r.Revision)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"%s: cluster %s, %s, %s. To compare it with the cluster, run:\n\n  kubewright plan%s\n",
@@ -152,7 +170,11 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 // warnAboutRecovered warns about hosts that differ from the recovered file, and about referenced files that are missing
 // locally.
 func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.StoredConfig, dir string) error {
-	for _, d := range operation.Differences(spec, r.Inventory) {
+	var differences []string
+	if r.Revision == 0 { // an earlier revision is expected to differ
+		differences = operation.Differences(spec, r.Inventory)
+	}
+	for _, d := range differences {
 		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
 			return err
 		}

@@ -55,7 +55,8 @@ func TestRecoverConfigInVain(t *testing.T) {
 		t.Errorf("%s%v", out, err)
 	}
 	for _, args := range [][]string{{"--from", "a b"}, {"--from", "10.0.0.1", "more"}, {}, {"--last-healthy"},
-		{"--last-healthy", "--from", "10.0.0.1", "more"}} {
+		{"--last-healthy", "--from", "10.0.0.1", "more"}, {"--from", "10.0.0.1", "--revision", "0"},
+		{"--from", "10.0.0.1", "--revision", "1", "--last-healthy"}} {
 		if out, err := runCLI(append([]string{"recover-config"}, args...)...); err == nil ||
 			exitCode(err) != exitUsage {
 			t.Errorf("%q: %s%v", args, out, err)

@@ -26,7 +26,9 @@ type StoredConfig struct {
 	File []byte
 	// Written is the time at which the file was stored, according to the host's clock.
 	Written time.Time
-	// Inventory lists the hosts of the cluster.
+	// Revision is the number of the file if it was read from the history, or 0.
+	Revision int
+	// Inventory lists the hosts of the cluster. It is empty for a revision.
 	Inventory facts.Inventory
 }
 

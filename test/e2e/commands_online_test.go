@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,6 +39,7 @@ func (o operator) runClusterCommands(t *testing.T) {
 	o.prints(t, "front-proxy", "certificates")
 
 	original := must(t, "cat", filepath.Join(o.dir, "cluster.yaml"))
+	o.runHistoryCommands(t, original)
 	o.dir = t.TempDir()
 	o.must(t, "recover-config", "--from", "root@"+o.address(t, "m2"), "--key",
 		filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
@@ -46,6 +49,41 @@ func (o operator) runClusterCommands(t *testing.T) {
 	// Without --apply, this only edits the recovered copy and shows the plan.
 	o.must(t, "certificates", "rotate", "--encryption")
 	mentions(t, must(t, "cat", filepath.Join(o.dir, "cluster.yaml")), "generation: 2")
+}
+
+// runHistoryCommands applies a cluster file with one more comment, and then goes back to the previous revision.
+func (o operator) runHistoryCommands(t *testing.T, original string) {
+	t.Helper()
+	latest := func() int {
+		var revisions []struct {
+			Revision                          int
+			User, Command, Kubewright, Result string
+		}
+		out := o.must(t, "history", "--output", "json")
+		if err := json.Unmarshal([]byte(out), &revisions); err != nil || len(revisions) == 0 {
+			t.Fatalf("the history is %s: %v", out, err)
+		}
+		r := revisions[len(revisions)-1]
+		if r.User == "" || r.Command != "apply e2e" || r.Kubewright == "" || r.Result != "succeeded" {
+			t.Errorf("the latest revision is %+v", r)
+		}
+		return r.Revision
+	}
+	before := latest()
+	edited, back := filepath.Join(o.dir, "edited.yaml"), filepath.Join(o.dir, "back.yaml")
+	o.write(t, edited, original+"\n# a colleague's change\n")
+	o.must(t, "apply", edited, "--yes")
+	o.must(t, "apply", edited, "--yes")
+	if got := latest(); got != before+1 {
+		t.Fatalf("one change after revision %d led to revision %d", before, got)
+	}
+	o.prints(t, "+# a colleague's change", "history", "--revision", fmt.Sprint(before+1))
+	o.must(t, "recover-config", "--revision", fmt.Sprint(before), "--out", back)
+	if got := must(t, "cat", back); got != original {
+		t.Fatalf("revision %d is\n%s\nwant\n%s", before, got, original)
+	}
+	o.prints(t, fmt.Sprintf("equals revision %d and undoes revision %d", before, before+1), "apply", back, "--yes")
+	o.prints(t, "same as", "history")
 }
 
 // runAuthorize installs a key on a machine by password.
