@@ -49,7 +49,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	c := v.Cluster
 	var interrupted, undone []plan.Finding
 	if a.restoring == nil && a.restored == nil {
-		interrupted = preflight.InterruptedRestore(c, v.Hosts)
+		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Careful: true, Message: warning})
 		}

@@ -373,6 +373,7 @@ func (a *action) startMember(etcd string, forced bool) {
 func (a *action) applyToEtcd(r resource.Resource) error {
 	switch r := r.(type) {
 	case etcdmember.Member:
+		a.checkNotForced()
 		etcd := etcdOfClient(r.Client)
 		a.members[etcd] = append(a.members[etcd],
 			facts.EtcdMember{ID: "id-" + r.Name, Learner: true, PeerURLs: []string{r.PeerURL}})

@@ -357,6 +357,7 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 	}
 	stored := m.facts.Kubernetes.EtcdOf(etcd)
 	e.InitialCluster, e.InitialClusterState = stored.InitialCluster, stored.InitialClusterState
+	e.Forced = m.forced && etcd == facts.MainEtcd
 	i := w.member(etcd, host)
 	if i < 0 || !w.running(host, etcd) {
 		e.Unhealthy = "connection refused"

@@ -3,6 +3,7 @@ package operation
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -224,6 +225,9 @@ func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[strin
 func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	switch p := p.(type) {
 	case container.StaticPodRuns:
+		if w.machines[host].forced && time.Since(w.start) < w.forcedAt+15*time.Second {
+			return false // the step has to wait for the member, which is when users interrupt it
+		}
 		return (w.running(host, p.Name) || w.hangs(host, p.Name)) && w.running(host, runtimeUnit)
 	case systemd.HTTPAnswers:
 		if p.Name == "kubelet" {

@@ -1,6 +1,8 @@
 package operation
 
 import (
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -15,13 +17,17 @@ type recoverCommand struct {
 	corrupt, gone []string
 }
 
-func (c recoverCommand) try(w *clusterModel) {
+func (c recoverCommand) loseQuorum(w *clusterModel) {
 	for _, name := range c.corrupt {
 		w.machines[name].corrupt[facts.MainEtcd] = true
 	}
 	for _, name := range c.gone {
 		w.machines[name].gone = true
 	}
+}
+
+func (c recoverCommand) try(w *clusterModel) {
+	c.loseQuorum(w)
 	err := c.run(w)
 	onlyInterrupted := len(w.faults) == 1 && w.suffers(runIsInterrupted)
 	if err != nil && onlyInterrupted && w.forcedAt > 0 && w.faults[0].at > w.forcedAt {
@@ -64,4 +70,38 @@ func (a *action) forceNewCluster(etcd string) {
 	}
 	a.members[etcd] = []facts.EtcdMember{a.members[etcd][a.member(etcd, a.step.Host)]}
 	a.forcedAt = time.Since(a.start)
+}
+
+func TestInterruptWhileTheMemberStartsLeavesNoForceFlag(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["recover from corrupt members"])
+	forcedAt := s.explore(t, trial{}).forcedAt
+	s.explore(t, trial{faults: []injection{{kind: runIsInterrupted, at: forcedAt + time.Millisecond}}})
+}
+
+// A killed recovery cannot remove the flag, and the user may run apply next.
+func TestApplyAddsNoMemberWhileTheForceFlagIsSet(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["recover from corrupt members"])
+	c, forcedAt := s.command.(recoverCommand), s.explore(t, trial{}).forcedAt
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{faults: []injection{{kind: runIsKilled, at: forcedAt + time.Millisecond}}})
+		c.loseQuorum(w)
+		if err := c.run(w); err == nil || !w.machines[c.from].forced {
+			t.Fatalf("the recovery was not killed with the flag set: %v", err)
+		}
+		w.heal()
+		_ = w.apply() // it may refuse; the model checks each member that it adds
+		if err := c.run(w); err != nil {
+			w.violation("the recovery does not resume: %v", err)
+		}
+		w.converge(w.apply())
+	})
+}
+
+// checkNotForced enforces that no member joins while another would drop it at its next start.
+func (a *action) checkNotForced() {
+	for name, m := range a.machines {
+		if m.forced {
+			a.violation("%s adds a member while %s has --force-new-cluster", a.step, name)
+		}
+	}
 }

@@ -59,7 +59,7 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 	if err != nil {
 		return err
 	}
-	shown := op
+	shown := op.at(forceNewCluster)
 	if r.Again {
 		shown = op.at(restartNormally)
 	}
@@ -82,8 +82,11 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 type recoveryStage int
 
 const (
-	// forceNewCluster stops the other members, and makes the surviving member a cluster of its own.
-	forceNewCluster recoveryStage = iota
+	// stopOthers stops the other members. It is the last stage that can be interrupted, because etcd must not be left
+	// with --force-new-cluster.
+	stopOthers recoveryStage = iota
+	// forceNewCluster makes the surviving member a cluster of its own, provided that the others are still stopped.
+	forceNewCluster
 	// relist restarts the control planes, because their watches may be ahead of the surviving member's revision. It
 	// precedes restartNormally, because until that has run, another attempt can tell that the recovery is unfinished.
 	relist
@@ -110,15 +113,15 @@ func (recovery) Needs() engine.Needs { return engine.Needs{Leaving: true} }
 
 func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 	switch r.stage {
-	case forceNewCluster:
-		// The recovery must go on from here: etcd must not be left with --force-new-cluster.
-		round := engine.Round{Then: r.at(relist), Irreversible: true, Explain: advise(resumeAdvice)}
+	case stopOthers:
 		if r.resumed {
-			return round, nil
+			return engine.Round{Then: r.at(relist), Irreversible: true}, nil
 		}
-		var err error
-		round.Steps, err = etcd.Recovery(r.in)
-		return round, err
+		return engine.Round{Steps: r.in.StopOthers(), Then: r.at(forceNewCluster), Irreversible: true,
+			Explain: advise(resumeAdvice)}, nil
+	case forceNewCluster:
+		steps, err := etcd.Recovery(r.in)
+		return engine.Round{Steps: steps, Then: r.at(relist), Explain: advise(resumeAdvice)}, err
 	case relist:
 		return engine.Round{Steps: r.in.Relisting(v.Time), Then: r.at(restartNormally), KeepGoing: true,
 			Explain: advise("That control plane may miss changes until it restarts: after etcd is recovered, reboot " +

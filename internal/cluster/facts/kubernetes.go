@@ -159,6 +159,8 @@ type Etcd struct {
 	// is no manifest.
 	InitialCluster      string `json:"initialCluster,omitempty"`
 	InitialClusterState string `json:"initialClusterState,omitempty"`
+	// Forced reports whether the manifest has --force-new-cluster, which only an unfinished recovery leaves there.
+	Forced bool `json:"forced,omitempty"`
 	// ID is the member's hexadecimal ID. It is empty if the member does not answer or has no manifest. The following
 	// fields hold what the member reports.
 	ID string `json:"id,omitempty"`

@@ -184,6 +184,7 @@ func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 		DataDir: flags["data-dir"], ClientURL: flags["advertise-client-urls"],
 		PeerURL:        flags["initial-advertise-peer-urls"],
 		InitialCluster: flags["initial-cluster"], InitialClusterState: flags["initial-cluster-state"],
+		Forced: flags["force-new-cluster"] == "true",
 	}
 	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
 	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)

@@ -50,3 +50,19 @@ func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 	}
 	return nil
 }
+
+// InterruptedRecovery returns a blocking finding if an etcd recovery can be resumed, because its member would drop all
+// members that apply adds. A member that is down does not count: it may need apply to start again.
+func InterruptedRecovery(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	for _, etcd := range c.EtcdClusters() {
+		for _, h := range etcd.Hosts {
+			if e := hosts[h.Name].Kubernetes.EtcdOf(etcd.Name); e.Forced && e.Quorum && len(e.Members) == 1 {
+				return []plan.Finding{{Blocks: true,
+					Message: fmt.Sprintf("the recovery of %s was interrupted: its member on %s still runs with "+
+						"--force-new-cluster", etcd.Name, h.Name),
+					Remedy: "Run the same \"kubewright etcd recover\" command again; it resumes where it stopped"}}
+			}
+		}
+	}
+	return nil
+}
