@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
@@ -97,7 +99,8 @@ func (a *action) checkRestoreChanges(op restoration, r resource.Resource) {
 		a.restored.unfinished = true
 	case files.SetAside:
 		for name, m := range a.machines {
-			if a.withinReach(name) && component.HasAPIServer(m.facts) {
+			servesBackup := a.restored.id == op.ID && a.input.Cluster.Host(name) != nil
+			if a.withinReach(name) && component.HasAPIServer(m.facts) && !servesBackup {
 				a.violation("%s sets data aside while %s has an API server", a.step, name)
 			}
 		}
@@ -151,4 +154,28 @@ func TestRestoreStopsNothingBeforeItIsRecorded(t *testing.T) {
 	newCommandScenario(t, exploredCommands()["restore on one host"]).explore(t, trial{faults: []injection{
 		{kind: stepFails, host: "cp1", subject: restoreBegins},
 		{kind: stepFails, host: "cp1", subject: facts.MainEtcd + etcd.Ends}}})
+}
+
+func TestResumedRestoreStopsAFormerHostThatCameBack(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["restore onto other hosts"])
+	lost := injection{kind: hostIsLost, host: "cp3"}
+	starts := slices.Compact(slices.Sorted(slices.Values(s.explore(t, trial{faults: []injection{lost}}).starts)))
+	resumed := 0
+	for moments := range slices.Chunk(starts, int(max(*oneIn, 1))) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newModel(t, s, trial{faults: []injection{lost, {kind: runIsKilled, at: moments[0] + time.Nanosecond}}})
+			if (restoreCommand{}).run(w) == nil || w.machines["cp1"].facts.Kubernetes.Restoring == nil {
+				return
+			}
+			resumed++
+			w.heal()
+			w.converge(restoreCommand{}.run(w))
+			if m := w.machines["cp3"]; component.HasAPIServer(m.facts) || m.data[facts.MainEtcd] {
+				w.violation("cp3 still has its API server or its old etcd member")
+			}
+		})
+	}
+	if resumed == 0 {
+		t.Error("no restore was resumed")
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -184,6 +186,11 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 		default:
 			preview.Instead = was.Backup
 		}
+	}
+	if preview.Again {
+		former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
+		op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
+			func(h facts.InventoryHost) bool { return !h.Left })
 	}
 	then := backupInventory(a.Archive)
 	preview.Old = oldHosts(v.Cluster.Cluster, then)

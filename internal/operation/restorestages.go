@@ -53,6 +53,9 @@ type restoration struct {
 	// taken is the time of the backup, and hostsThen names the hosts that the cluster had at that time.
 	taken     time.Time
 	hostsThen []string
+	// removed lists the control-plane and etcd hosts that left the cluster without a reset. It is set only when a
+	// restore is resumed, because the earlier attempt may have removed them while they were unreachable.
+	removed []facts.InventoryHost
 }
 
 func (r restoration) at(stage restoreStage) restoration {
@@ -62,8 +65,14 @@ func (r restoration) at(stage restoreStage) restoration {
 
 // Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
 func (r restoration) Needs() engine.Needs {
-	return engine.Needs{Leaving: true, ClusterID: r.apply.clusterID,
+	needs := engine.Needs{Leaving: true, ClusterID: r.apply.clusterID,
 		Keys: r.stage == fetchBackup || r.stage == startAPI, Nodes: r.stage == pruneStaleState}
+	if r.stage <= stopCluster {
+		for _, h := range r.removed {
+			needs.Former = append(needs.Former, h.Name)
+		}
+	}
+	return needs
 }
 
 func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
@@ -162,15 +171,25 @@ func (r restoration) markSteps(v engine.Snapshot) []plan.Step {
 func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 	c, hosts := v.Cluster, v.Hosts
 	every := component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts()
+	for _, h := range r.removed {
+		if f, reachable := v.Former[h.Name]; reachable && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
+			every[h.Name] = f
+		}
+	}
+	// Once all members have the restored data, the cluster's own control planes may keep running. A former one that
+	// was unreachable during an earlier attempt must still be stopped.
+	keepsRunning := map[string]bool{}
 	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
 		return hosts[h.Name].Kubernetes.Etcd.Restored != r.ID
 	}) {
-		return nil // all etcd members already have the restored data
+		for _, h := range c.With(v1alpha1.ControlPlane) {
+			keepsRunning[h.Name] = true
+		}
 	}
 	var planes, members []plan.Step
 	for _, name := range slices.Sorted(maps.Keys(every)) {
 		k := every[name].Kubernetes
-		if _, there := k.Manifests["kube-apiserver.yaml"]; there {
+		if _, there := k.Manifests["kube-apiserver.yaml"]; there && !keepsRunning[name] {
 			planes = append(planes, plan.Step{StepID: plan.StepID{Host: name, Name: "control plane ends"},
 				Resources: []resource.Resource{
 					container.StaticPodsGone{Names: []string{"kube-controller-manager", "kube-scheduler",
