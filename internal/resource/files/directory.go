@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Directory ensures that a directory exists. A symlink to a directory is accepted too, because users move large
@@ -24,7 +25,8 @@ type Directory struct {
 	Owner string `json:"owner,omitempty"`
 	Group string `json:"group,omitempty"`
 	// Purge makes Undo delete the directory's contents, provided the directory was originally missing or empty.
-	// Otherwise the contents are kept, and the directory is removed only if it is empty.
+	// Otherwise the contents are kept, and the directory is removed only if it is empty. In the data directory
+	// of a container runtime or of etcd, only that program's own entries count as contents.
 	Purge bool `json:"purge,omitempty"`
 }
 
@@ -58,14 +60,14 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		if err != nil {
 			return resource.Observed{}, err
 		}
-		if holdsNothing(holds) {
+		if !slices.ContainsFunc(holds, d.Purges) {
 			o.Values[wasEmpty] = "yes"
 		}
 	case i.Type&fs.ModeSymlink != 0:
 		o.Values["target"] = i.Link
 		holds, err := env.Files.List(d.Path)
 		switch {
-		case err == nil && d.Purge && holdsNothing(holds):
+		case err == nil && d.Purge && !slices.ContainsFunc(holds, d.Purges):
 			o.Values[wasEmpty] = "yes"
 		case err != nil:
 			o.Blocked = fmt.Sprintf(
@@ -79,10 +81,6 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 
 // lostAndFound is the directory that ext4 creates in the root of every file system. It does not count as content.
 const lostAndFound = "lost+found"
-
-func holdsNothing(names []string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return name != lostAndFound })
-}
 
 // firstMissing returns the topmost missing directory on the way to a missing path.
 func firstMissing(env *resource.Env, missing string) (string, error) {
@@ -130,7 +128,7 @@ func (d Directory) Apply(_ context.Context, env *resource.Env, o resource.Observ
 func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Absent {
 		if d.Purge {
-			if err := env.Files.RemoveAll(d.Path); err != nil {
+			if err := d.purge(env, env.Files.RemoveAll); err != nil {
 				return err
 			}
 		}
@@ -159,7 +157,33 @@ func (d Directory) Empty(_ context.Context, env *resource.Env, previous resource
 	if !d.Purge || previous.Value(wasEmpty) == "" {
 		return nil
 	}
-	return env.Files.Clear(d.Path)
+	return d.purge(env, env.Files.Clear)
+}
+
+// purge deletes the entries that Purge covers. If there are no others, it calls deleteAll instead.
+func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) error {
+	if d.ownEntries() == nil {
+		return deleteAll(d.Path)
+	}
+	names, err := env.Files.List(d.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	kept := slices.DeleteFunc(slices.Clone(names),
+		func(name string) bool { return d.Purges(name) || name == lostAndFound })
+	if len(kept) == 0 {
+		return deleteAll(d.Path)
+	}
+	env.ReportProgress("keeping other data in " + d.Path + ": " + words.Join(kept, 5))
+	for _, name := range names {
+		if !d.Purges(name) {
+			continue
+		}
+		if err := env.Files.RemoveAll(path.Join(d.Path, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // RemoveEmpty removes dir and its ancestors up to and including top. It stops at the first directory that is not empty.

@@ -1,0 +1,43 @@
+package files
+
+import (
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// ownEntries returns patterns for the entries that Purge may delete, or nil if it may delete all.
+//
+// The user chooses runtime.root and etcd's data directories, and may keep other data in them. They are recognized by
+// their path and mode alone, because the records that earlier releases wrote on hosts hold nothing else.
+func (d Directory) ownEntries() []string {
+	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", "/var/lib/kubelet",
+		"/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
+		"/var/lib/containers/cache", "/var/cache/containers"}, d.Path) {
+		return nil
+	}
+	switch d.Mode {
+	case 0o700:
+		return []string{
+			"io.containerd.*", "tmpmounts", "kubewright-corrupt-*", "kubewright-rebuilding", "kubewright-spare-copy",
+			"member", "member" + Aside + "*", ".restore", ".touch", // etcd
+		}
+	case 0o711: // CRI-O
+		return []string{"overlay", "overlay-containers", "overlay-images", "overlay-layers", "storage.lock",
+			"userns.lock", "defaultNetworkBackend", "artifacts", "extracted-artifacts", "kubewright-import"}
+	case 0o710: // Docker
+		return []string{"buildkit", "containerd", "containers", "engine-id", "image", "network", "overlay2", "plugins",
+			"rootfs", "runtimes", "runtimes-old", "swarm", "tmp", "tmp-old", "trust", "volumes"}
+	}
+	return nil
+}
+
+// Purges reports whether Purge covers the entry with the given name.
+func (d Directory) Purges(name string) bool {
+	patterns := d.ownEntries()
+	return name != lostAndFound && (patterns == nil || slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, _ := path.Match(pattern, name) // the patterns are valid
+		return matches
+	}))
+}
