@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -83,8 +84,9 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	}
 	before, _ := v1alpha1.Text(in.content)
 	after, _ := v1alpha1.Text(content)
-	done := report.EditResult{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
-	if done.Changed = done.Diff != ""; done.Changed {
+	done := report.EditResult{File: in.name, Changed: before != after,
+		Diff: udiff.Unified(in.name, in.name, resource.MaskChartValues(before), resource.MaskChartValues(after))}
+	if done.Changed {
 		if err := replaceFile(in.name, content); err != nil {
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}

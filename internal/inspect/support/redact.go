@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -119,8 +120,9 @@ func encodings(password string) []string {
 
 // maskConfiguration removes possible secrets from a configuration file, including values that span several lines, and
 // returns the number of pieces removed. It is too strict for logs, where it would cut every line that mentions a token.
-func maskConfiguration(text []byte) ([]byte, int) {
-	masked := resource.Mask(string(text))
+func maskConfiguration(content []byte) ([]byte, int) {
+	text, _ := v1alpha1.Text(content) // no pattern would match UTF-16
+	masked := resource.Mask(text)
 	return []byte(strings.ReplaceAll(masked, resource.Hidden, string(removed))), strings.Count(masked, resource.Hidden)
 }
 

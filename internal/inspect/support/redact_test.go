@@ -82,6 +82,17 @@ hosts:
 	}
 }
 
+func TestChartValuesInUTF16AreMasked(t *testing.T) {
+	content := []byte("\xff\xfe")
+	for _, c := range []byte("name: prod\r\ncharts:\r\n- values:\r\n    a: 1\r\n#\r\n    salt: tiger\r\n") {
+		content = append(content, c, 0)
+	}
+	if got, _ := maskConfiguration(content); strings.Contains(string(got), "tiger") ||
+		!strings.Contains(string(got), "name: prod") {
+		t.Errorf("the masked file is %q", got)
+	}
+}
+
 // Redaction removes an arbitrary secret completely, in every supported format.
 func FuzzRedact(f *testing.F) {
 	f.Add("hunter22xyz")
