@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/prompt"
 )
 
@@ -26,4 +29,19 @@ func requireInteractive(c *cobra.Command, output string) error {
 // ask prompts with a yes/no question. For any answer other than yes, it returns the error passed as declined.
 func ask(c *cobra.Command, question string, declined error) error {
 	return consoleOf(c).Confirm(c.Context(), question, declined)
+}
+
+// paused hides the progress display while a function uses the terminal.
+func (w *clusterSession) paused(do func() error) error {
+	w.view.Pause()
+	defer w.view.Resume()
+	return do()
+}
+
+// printLine prints text to standard output while the session is open.
+func (w *clusterSession) printLine(c *cobra.Command, text string) error {
+	return w.paused(func() error {
+		_, err := fmt.Fprintln(c.OutOrStdout(), ui.Printable(text))
+		return err
+	})
 }

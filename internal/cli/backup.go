@@ -35,7 +35,7 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 
 // backupFlags adds the flags shared by the backup commands that connect to hosts. It also returns the value of --file.
 func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, checksClusterName: true}
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
@@ -94,6 +94,7 @@ func newBackupList(deps dependencies) *cobra.Command {
 	}
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		f.checksClusterName = false
 		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
 			all, unreachable := operation.ListBackups(c.Context(), w.Session)
 			w.Close()
@@ -115,6 +116,7 @@ func newBackupShow(deps dependencies) *cobra.Command {
 		Args: cobra.MaximumNArgs(1), Example: "  kubewright backup show"}
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		f.checksClusterName = false
 		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
 			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {

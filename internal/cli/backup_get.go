@@ -27,6 +27,10 @@ func newBackupGet(deps dependencies) *cobra.Command {
 	f, file := backupFlags(c, deps)
 	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := checkOverwrite(*to, encryptedContent); err != nil {
+			return err
+		}
+		f.checksClusterName = false
 		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
 			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
 			if err != nil {
@@ -51,6 +55,9 @@ func newBackupGet(deps dependencies) *cobra.Command {
 
 // fetch downloads a backup to path. The file appears only when it is complete.
 func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path string) error {
+	if err := checkOverwrite(path, encryptedContent); err != nil {
+		return err
+	}
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
 	if err != nil {

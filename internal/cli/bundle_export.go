@@ -35,6 +35,9 @@ Content shared by several bundles is written once. The file appears only when it
   kubewright bundle export v1.36.8 v1.37.3 --file upgrade.tar.zst
   kubewright bundle export --file - | ssh site kubewright bundle import -`,
 		RunE: func(c *cobra.Command, versions []string) error {
+			if err := checkOverwrite(file, otherContent); err != nil {
+				return err
+			}
 			store, err := f.open(c)
 			if err != nil {
 				return err

@@ -35,7 +35,8 @@ type pushFlags struct {
 }
 
 func newBundlePush(deps dependencies, common *bundleFlags) *cobra.Command {
-	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{deps: deps, onlyControlPlanes: true}}
+	f := &pushFlags{bundleFlags: common,
+		hosts: clusterFlags{deps: deps, checksClusterName: true, onlyControlPlanes: true}}
 	c := &cobra.Command{
 		Use:   "push [HOST/PROJECT]",
 		Short: "Copy the images of a bundle to a registry",
@@ -74,6 +75,9 @@ already has in the registry are kept, unless they are pushed again.`,
 }
 
 func (f *pushFlags) run(c *cobra.Command, args []string) error {
+	if err := checkOverwrite(f.saveCA, otherContent); err != nil {
+		return err
+	}
 	find, advise := f.ownRegistry, f.howToPush
 	if len(args) > 0 {
 		find, advise = f.otherRegistry, f.howToMirror

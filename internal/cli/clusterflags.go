@@ -26,6 +26,9 @@ type clusterFlags struct {
 	consent nameConfirmation
 	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
 	changes bool
+	// checksClusterName refuses the command at once if a control-plane or etcd host belongs to a cluster of another
+	// name. Every command that changes hosts or obtains credentials sets it.
+	checksClusterName bool
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
 	lockFirst      bool
 	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
@@ -75,6 +78,7 @@ func (f *clusterFlags) addClusterName(c *cobra.Command) {
 // addLockTimeout adds --lock-timeout and --allow-older-kubewright, and marks the command as one that changes hosts.
 func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 	f.changes = true
+	f.checksClusterName = !f.lockFirst // apply reports another name in its plan
 	c.Flags().DurationVar(&f.lockTimeout, "lock-timeout", 10*time.Minute,
 		"how long to wait for another run to finish; 0 waits forever")
 	c.Flags().BoolVar(&f.allowOlder, "allow-older-kubewright", false,

@@ -16,7 +16,7 @@ import (
 const minJoinTTL = time.Minute
 
 func newJoinCommand(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, checksClusterName: true}
 	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "join-command [FILE]",

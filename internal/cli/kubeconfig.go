@@ -31,7 +31,7 @@ const (
 )
 
 func newKubeconfig(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, checksClusterName: true}
 	var k kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",
@@ -134,7 +134,15 @@ func (k *kubeconfigFlags) check() error {
 			return cmdline.Usagef("--server %q: %w", k.server, err)
 		}
 	}
-	return nil
+	return checkOverwrite(k.path(), kubeconfigContent)
+}
+
+// path returns the file to write, or "" for standard output.
+func (k *kubeconfigFlags) path() string {
+	if k.merge {
+		return kubeconfig.DefaultPath()
+	}
+	return k.out
 }
 
 // inServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
@@ -194,9 +202,8 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 		_, err = c.OutOrStdout().Write(text)
 		return err
 	}
-	path := k.out
+	path := k.path()
 	if k.merge {
-		path = kubeconfig.DefaultPath()
 		var err error
 		if file, err = kubeconfig.MergeWithFile(path, file, former); err != nil {
 			return err

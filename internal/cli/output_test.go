@@ -29,6 +29,7 @@ type memoryCluster struct {
 	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
 	connect  fleet.Connect
 	arch     string // the architecture that the host reports
+	env      *resource.Env
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {
@@ -45,6 +46,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 		t.Fatal(err)
 	}
 	c, env := &memoryCluster{}, hosttest.New("c1", nil).Env(nil)
+	c.env = env
 	const bootID = "/proc/sys/kernel/random/boot_id"
 	if err := env.Files.Write(bootID, resource.Attributes{}, strings.NewReader("boot 1\n")); err != nil {
 		t.Fatal(err)
@@ -84,13 +86,17 @@ func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host,
 
 // run returns everything that a command prints, including its error.
 func (c *memoryCluster) run(line string) (output string, code int) {
+	return c.runWithInput(strings.NewReader(""), line)
+}
+
+func (c *memoryCluster) runWithInput(in io.Reader, line string) (output string, code int) {
 	components := func(*bundle.Bundle) all.Components {
 		return func(all.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
 	}
 	root := newRoot(dependencies{components: components, connect: c.connect})
 	var out strings.Builder
 	root.SetArgs(strings.Fields(line))
-	root.SetIn(strings.NewReader(""))
+	root.SetIn(in)
 	root.SetOut(&out)
 	root.SetErr(&out)
 	if err := root.Execute(); err != nil {

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -10,24 +12,30 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newReset(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
-	var yes, all, forget bool
+	var yes, all, forget, skipDrain bool
 	var file string
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
 		Short: "Uninstall from some hosts, or remove the whole cluster",
 		Long: `Removes everything that Kubewright installed on the hosts, in reverse order, and restores their
-previous files, systemd units, packages, kernel parameters and swap. The cluster's containers and images on these
-hosts are deleted, but images stored in the cluster's registry are kept.
+previous files, systemd units, packages, kernel parameters and swap. It first lists what it deletes: containers,
+images, etcd data, keys, and the backups in the default directory. The files in persistent volumes and the images in the
+cluster's registry are kept.
 
-Only hosts that belong to this cluster are reset. A host that is no longer in the cluster file is forgotten after it
-is reset.
+A running node is drained first, unless the API is down. With --all, nothing is drained; you are asked to type the
+cluster name, and can download the newest backup.
+
+Only hosts that belong to the cluster named in the file are reset. A host that is no longer in the cluster file is
+forgotten after it is reset.
 
 If a host was removed from the cluster file and is permanently gone, use --forget to stop plans from mentioning it.
 The host is not contacted, and nothing is removed from it.
@@ -53,6 +61,7 @@ resume.`,
 				}
 			}
 			start := time.Now()
+			f.checksClusterName = forget // a reset checks each host, so that it can separate two clusters
 			w, err := f.open(c, in, "reset")
 			if err != nil {
 				return err
@@ -62,7 +71,13 @@ resume.`,
 			if all {
 				names = operation.ResettableHosts(w.Session)
 			}
-			err = reset(c, w, names, forget, !yes)
+			switch err = checkResettable(w, names); {
+			case err != nil:
+			case forget:
+				err = forgetHosts(c, w, names, yes)
+			default:
+				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output, yes)
+			}
 			w.end(err)
 			w.Close()
 			if err == nil && f.output == "text" {
@@ -82,13 +97,12 @@ resume.`,
 		"stop tracking hosts that were removed from the cluster file and are permanently gone, without contacting them")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&all, "all", false, "reset all hosts, including those removed from the cluster file")
+	c.Flags().BoolVar(&skipDrain, "skip-drain", false, "kill the Pods of running nodes instead of evicting them")
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	return c
 }
 
-// reset uninstalls Kubernetes from the given hosts or, with --forget, only stops tracking them. It optionally asks for
-// confirmation first.
-func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm bool) error {
+func checkResettable(w *clusterSession, names []string) error {
 	known := operation.ResettableHosts(w.Session)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
@@ -96,24 +110,85 @@ func reset(c *cobra.Command, w *clusterSession, names []string, forget, confirm 
 				"unknown host %s: it is neither in the cluster file nor a former host of this cluster", name)
 		}
 	}
-	all, hosts := strings.Join(names, ", "), words.Count(len(names), "host")
-	question := fmt.Sprintf(
-		"Remove everything that Kubewright installed from %s? Containers and images on %s will be deleted.", all, hosts)
-	if forget {
-		question = fmt.Sprintf(
-			"Forget %s? Everything that Kubewright installed on %s will remain, and resetting this cluster will no "+
-				"longer remove it. Plans will stop mentioning forgotten hosts.", all, hosts)
-	}
-	if confirm {
-		w.view.Pause()
-		err := ask(c, question, engine.ErrDeclined)
-		w.view.Resume()
-		if err != nil {
+	return nil
+}
+
+// forgetHosts stops tracking former hosts.
+func forgetHosts(c *cobra.Command, w *clusterSession, names []string, yes bool) error {
+	if !yes {
+		question := fmt.Sprintf("Forget %s? Everything that Kubewright installed on %s will remain, and resetting "+
+			"this cluster will no longer remove it. Plans will stop mentioning forgotten hosts.",
+			strings.Join(names, ", "), words.Count(len(names), "host"))
+		if err := w.paused(func() error { return ask(c, question, engine.ErrDeclined) }); err != nil {
 			return err
 		}
 	}
-	if forget {
-		return operation.Forget{Hosts: names}.Run(c.Context(), w.Session)
+	return operation.Forget{Hosts: names}.Run(c.Context(), w.Session)
+}
+
+// reset shows what a reset deletes, asks for confirmation unless yes is true, and runs it.
+func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output string, yes bool) error {
+	preview, err := op.Preview(c.Context(), w.Session)
+	if err != nil {
+		return err
 	}
-	return operation.Reset{Hosts: names}.Run(c.Context(), w.Session)
+	if output == "json" {
+		w.event(event.Event{Kind: event.Note, Message: report.ResetPreview(preview)})
+	} else {
+		err = w.printLine(c, report.ResetPreview(preview))
+	}
+	switch {
+	case err != nil || yes:
+	case preview.All:
+		err = confirmClusterDeletion(c, w)
+	default:
+		question := "Reset " + strings.Join(preview.Hosts, ", ") + "?"
+		err = w.paused(func() error { return ask(c, question, engine.ErrDeclined) })
+	}
+	if err != nil {
+		return err
+	}
+	return op.Run(c.Context(), w.Session)
+}
+
+// confirmClusterDeletion asks for the cluster name, and offers to download the newest backup.
+func confirmClusterDeletion(c *cobra.Command, w *clusterSession) error {
+	newest, noBackup := operation.FindBackup(c.Context(), w.Session, operation.Newest)
+	note := "The newest backup is " + newest.Name + "."
+	if noBackup != nil {
+		note = "There is no backup to download: " + noBackup.Error()
+	} else if len(newest.Recipients) < 2 { // the first recipient is the cluster's own key
+		note += " It cannot be decrypted after the reset, because only the cluster has its key.\nTo keep a usable " +
+			"backup, first run \"kubewright backup key\", apply, and run \"kubewright backup now\"."
+	}
+	if err := w.printLine(c, note); err != nil {
+		return err
+	}
+	if err := w.paused(func() error { return nameConfirmation{}.ask(c, w.cluster.Name) }); err != nil {
+		return err
+	}
+	if noBackup == nil {
+		return offerDownload(c, w, newest)
+	}
+	return nil
+}
+
+// offerDownload downloads a backup into the current directory, unless the user declines.
+func offerDownload(c *cobra.Command, w *clusterSession, k operation.KeptBackup) error {
+	path := filepath.Base(k.Name) + ".backup"
+	err := w.paused(func() error {
+		return consoleOf(c).Ask(c.Context(), fmt.Sprintf("Download the newest backup (%s) first? [Y/n] ",
+			ui.Bytes(k.Size)), engine.ErrDeclined,
+			func(answer string) bool { return !strings.HasPrefix(strings.ToLower(answer), "n") })
+	})
+	if errors.Is(err, engine.ErrDeclined) {
+		return nil
+	}
+	if err == nil {
+		err = fetch(c.Context(), w, k, path)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was reset, because the backup was not downloaded: %w", err)
+	}
+	return w.printLine(c, "Wrote "+path+".")
 }

@@ -129,6 +129,9 @@ func drawRun(out io.Writer, path, id string, events []event.Event) error {
 	if path == "-" {
 		return picture.Write(out, id, t)
 	}
+	if err := checkOverwrite(path, otherContent); err != nil {
+		return err
+	}
 	var b bytes.Buffer
 	if err := picture.Write(&b, id, t); err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
@@ -150,6 +151,12 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.close = append(w.close, w.Session.Close)
+	if f.checksClusterName && !f.force {
+		hosts, _ := w.FileHosts()
+		if err := inventory.FindForeignCore(w.cluster, hosts).Err(); err != nil {
+			return nil, err
+		}
+	}
 	if found != nil {
 		var hosts map[string]facts.Host
 		if !o.LockFirst {

@@ -34,6 +34,9 @@ runs the same disk and network tests as "kubewright check".`,
 		Example: "  kubewright support-bundle\n  kubewright support-bundle prod.yaml --out prod.tar.gz",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := checkOverwrite(out, otherContent); err != nil {
+				return err
+			}
 			in, err := readInput(c, args, false)
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -51,7 +52,23 @@ func (l Loop) next(ctx context.Context, op Operation, at *progress) (err error) 
 	next.Failed = slices.Clip(at.failed)
 	r, err := op.Next(next.Snapshot)
 	next.Round, next.held = holdBack(r)
+	// Apply reports foreign hosts in its plan, and a restore checks the hosts against the cluster ID of its backup.
+	if err == nil && r.Complete == nil && needs.ClusterID == "" {
+		return checkOwnHosts(next.Snapshot, r.Steps)
+	}
 	return err
+}
+
+// checkOwnHosts returns an error if a step would run on a host that belongs to a cluster of another name.
+func checkOwnHosts(v Snapshot, steps []plan.Step) error {
+	if len(v.Hosts) == 0 {
+		return nil
+	}
+	hosts := map[string]bool{}
+	for _, s := range steps {
+		hosts[s.Host] = true
+	}
+	return inventory.FindForeign(v.Cluster, v.Hosts, slices.Sorted(maps.Keys(hosts))).Err()
 }
 
 // plan compares the steps of the latest round with the hosts.

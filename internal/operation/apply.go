@@ -47,8 +47,9 @@ func (a Apply) Needs() engine.Needs {
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	c := v.Cluster
-	var interrupted, undone []plan.Finding
+	var renamed, interrupted, undone []plan.Finding
 	if a.restoring == nil && a.restored == nil {
+		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
 		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Careful: true, Message: warning})
@@ -86,7 +87,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
 		ofInventory, ofFiles, v.Preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = append(r.Findings, undone...)
+	r.Findings = slices.Concat(renamed, r.Findings, undone)
 	for i, g := range r.Groups {
 		if whole.Urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
 			r.Groups[i].StopAfter = g.AtOnce + 1

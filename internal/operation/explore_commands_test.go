@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // An exploredCommand is what the user runs in a scenario.
@@ -110,7 +111,9 @@ func (a *action) checkCommandChanges(r resource.Resource) {
 	case restoration:
 		a.checkRestoreChanges(op, r)
 	case Reset:
-		a.violation("%s changes %s during a reset", a.step, r.ID())
+		if drain, _ := r.(kubenode.Drain); !slices.Contains(op.Hosts, drain.Node) {
+			a.violation("%s changes %s during a reset", a.step, r.ID())
+		}
 	case Forget, forgetReset:
 		a.checkForgetChanges(r)
 	case Node:

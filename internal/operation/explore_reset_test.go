@@ -1,13 +1,21 @@
 package operation
 
 import (
+	"fmt"
 	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 type resetCommand struct {
@@ -42,6 +50,10 @@ func (c resetCommand) run(w *clusterModel) {
 		w.violation("the reset does not converge: %v", err)
 	}
 	goesOn := !c.refused && w.holdsLocks() && !w.suffers(runIsKilled, runIsInterrupted)
+	if goesOn && slices.ContainsFunc(w.round.Steps,
+		func(s plan.Step) bool { return strings.HasPrefix(s.Name, "drain ") }) {
+		goesOn = false // the run ended with a failed drain
+	}
 	for _, name := range hosts {
 		fails := name == c.foreign || slices.ContainsFunc(w.faults, func(f injection) bool {
 			return f.host == name && (f.kind == hostIsLost || f.kind == stepFails)
@@ -67,6 +79,10 @@ func (a *action) checkReset(host string) {
 	}
 	c := a.input.Cluster
 	someStay := slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return !slices.Contains(op.Hosts, h.Name) })
+	if someStay && a.m.registered && !a.m.drained && a.apiReady() && a.ready(host, systemd.KubeletUnit) &&
+		a.ready(host, runtimeUnit) && !a.m.pinned {
+		a.violation("%s resets a running node that was not drained", a.step)
+	}
 	for etcd := range a.m.data {
 		if someStay && a.member(etcd, host) >= 0 {
 			a.violation("%s resets a member of %s that the remaining cluster lists", a.step, etcd)
@@ -133,4 +149,79 @@ func (a *action) checkForgetChanges(r resource.Resource) {
 	if r.ID() != (files.File{Path: agent.InventoryFile}).ID() || a.m.wasReset {
 		a.violation("%s changes %s, which is not the inventory of a remaining host", a.step, r.ID())
 	}
+}
+
+func TestResetOfANodeThatCannotBeDrained(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["reset all hosts"])
+	down := func(host, service string) injection {
+		return injection{kind: serviceIsDown, host: host, subject: service}
+	}
+	for name, c := range map[string]struct {
+		faults           []injection
+		skipDrain, reset bool
+	}{
+		"a budget stops the reset":        {},
+		"--skip-drain overrides a budget": {skipDrain: true, reset: true},
+		"a dead kubelet does not stop it": {reset: true, faults: []injection{down("w1", systemd.KubeletUnit)}},
+		"a dead API does not stop it": {reset: true,
+			faults: []injection{down("cp1", facts.MainEtcd), down("cp2", facts.MainEtcd)}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newModel(t, s, trial{faults: c.faults})
+			w.machines["w1"].pinned = true
+			err := w.lockAndRun(Reset{Hosts: []string{"w1"}, SkipDrain: c.skipDrain})
+			if w.machines["w1"].wasReset != c.reset || (err == nil) != c.reset {
+				w.violation("%s: the reset returns %v", name, err)
+			}
+		})
+	}
+}
+
+func TestNoCommandChangesAClusterOfAnotherName(t *testing.T) {
+	run := func(op engine.Operation) func(*clusterModel) error {
+		return func(w *clusterModel) error { return w.lockAndRun(op) }
+	}
+	s := newCommandScenario(t, exploredCommands()["reset former hosts"])
+	for name, command := range map[string]func(*clusterModel) error{
+		"apply":               (*clusterModel).apply,
+		"reset all hosts":     run(Reset{Hosts: []string{"cp1", "cp2", "cp3", "w1", "w2", "w3", "w4"}}),
+		"reset a worker":      run(Reset{Hosts: []string{"w1"}}),
+		"reset a former host": run(Reset{Hosts: []string{"w3"}}),
+		"forget":              run(Forget{Hosts: []string{"w3"}}),
+		"drain":               run(Drain("w1", time.Minute)),
+		"recover": func(w *clusterModel) error {
+			c := recoverCommand{from: "cp1", corrupt: []string{"cp2", "cp3"}}
+			c.loseQuorum(w)
+			return c.run(w)
+		},
+	} {
+		for _, faults := range [][]injection{nil, {{kind: hostIsLost, host: "cp2"}}} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newModel(t, s, trial{faults: faults})
+				for _, m := range w.machines {
+					m.facts.Identity.ClusterName = "demo"
+				}
+				got := fmt.Sprint(command(w))
+				if w.started > 0 || !strings.Contains(got, "cluster demo") ||
+					!strings.Contains(got, "cluster "+w.input.Cluster.Name) {
+					w.violation("%s starts %d steps, and returns %s", name, w.started, got)
+				}
+			})
+		}
+	}
+}
+
+// The file of a cluster that no longer exists frees its worker, even if its control planes have been reused.
+func TestResetFreesAHostWithTheFileOfItsCluster(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["reset all hosts"])
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{})
+		for _, h := range w.input.Cluster.CoreHosts() {
+			w.machines[h.Name].facts.Identity.Cluster, w.machines[h.Name].facts.Identity.ClusterName = "another", "demo"
+		}
+		w.machines["w1"].registered = false
+		if err := w.lockAndRun(Reset{Hosts: []string{"w1"}}); err != nil || !w.machines["w1"].wasReset {
+			w.violation("the reset returns %v", err)
+		}
+	})
 }

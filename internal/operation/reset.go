@@ -30,9 +30,12 @@ func ResettableHosts(s *engine.Session) []string {
 	return append(names, slices.Sorted(maps.Keys(inventory.NotInFile(s.Cluster(), hosts, nil)))...)
 }
 
-// Reset removes everything that Kubewright installed from the named hosts: in parallel, control-plane and etcd hosts
-// last. Hosts that are no longer in the cluster file are then removed from the inventory.
-type Reset struct{ Hosts []string }
+// Reset drains the named hosts, and removes everything that Kubewright installed from them: in parallel, control-plane
+// and etcd hosts last. Hosts that are no longer in the cluster file are then removed from the inventory.
+type Reset struct {
+	Hosts     []string
+	SkipDrain bool
+}
 
 // Needs implements Operation. The facts of former hosts also determine which cluster may be reset.
 func (r Reset) Needs() engine.Needs { return engine.Needs{Former: r.Hosts} }
@@ -42,6 +45,9 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	scope, err := newResetScope(v, r.Hosts)
 	if err != nil {
 		return engine.Round{}, err
+	}
+	if nodes, _ := r.nodesToDrain(v, scope); len(nodes) > 0 {
+		return r.drainRound(v, nodes)
 	}
 	core := map[string]bool{}
 	for _, h := range v.Cluster.CoreHosts() {
@@ -105,6 +111,7 @@ func lockOrAdvise(ctx context.Context, s *engine.Session) error {
 
 // resetScope holds what decides whether a host may be reset.
 type resetScope struct {
+	name   string // the cluster's name in the cluster file
 	named  []string
 	inFile []v1alpha1.Host
 	// The left field holds the hosts that are only in the inventory, and hosts the facts of all reachable hosts.
@@ -117,7 +124,8 @@ type resetScope struct {
 // newResetScope returns an error if none of the named hosts may be reset.
 func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 	c := v.Cluster
-	r := resetScope{inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, nil), hosts: map[string]facts.Host{}}
+	r := resetScope{name: c.Name, inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, nil),
+		hosts: map[string]facts.Host{}}
 	seen := map[string]bool{}
 	for _, name := range names {
 		if _, left := r.left[name]; !left && c.Host(name) == nil {
@@ -131,6 +139,9 @@ func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 	maps.Copy(r.hosts, v.Hosts)
 	maps.Copy(r.hosts, v.Former)
 	r.cluster, r.unclear = clusterToReset(c, r.hosts, r.named)
+	if err := inventory.FindForeign(c, r.hosts, r.named).Err(); err != nil && r.cluster == "" {
+		return r, err
+	}
 	if err := checkMountsForReset(c, r.hosts, r.named); err != nil {
 		return r, err
 	}
@@ -142,7 +153,8 @@ func (r resetScope) mayReset(name string, i facts.Identity) error {
 	switch of := fmt.Sprintf("%s (%s)", i.ClusterName, i.Cluster); {
 	case i.Cluster == "" || r.cluster != "" && i.Cluster == r.cluster:
 	case r.unclear == "":
-		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s", name, of)
+		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s, and not to this file's cluster %s",
+			name, of, r.name)
 	default:
 		return fmt.Errorf(
 			"%s was not reset: it belongs to cluster %s, which may not be the cluster in the cluster file: %s. "+

@@ -15,21 +15,13 @@ import (
 // clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
 // nor the named hosts identify the cluster, the ID is empty and the second result gives the reason.
 func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
-	id, problems := inventory.Identify(c, hosts, "")
-	if id != "" {
-		called, of, coreHosts := "", 0, c.CoreHosts()
-		for _, h := range coreHosts {
-			if i := hosts[h.Name].Identity; i.Cluster == id {
-				called, of = i.ClusterName, of+1
-			}
-		}
-		if called == c.Name || 2*of > len(coreHosts) {
-			return id, ""
-		}
-		return "", fmt.Sprintf("only %d of %d control-plane and etcd hosts belong to it, and its name is not %s", of,
-			len(coreHosts), c.Name)
-	}
+	coreID, problems := inventory.Identify(c, hosts, "")
 	unclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
+	if foreign := inventory.FindForeignCore(c, hosts); len(foreign.Hosts) > 0 {
+		unclear = foreign.String()
+	} else if coreID != "" {
+		return coreID, ""
+	}
 	for _, p := range problems {
 		if p.Host == "" {
 			unclear = p.Message
@@ -45,7 +37,7 @@ func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []str
 		return "", unclear + ", and the named hosts belong to different clusters"
 	}
 	for i, of := range byID {
-		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name {
+		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name && i != coreID {
 			id = i
 		}
 	}
@@ -56,12 +48,8 @@ func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []str
 // would still count toward the quorum without its data, and the last hosts that have the cluster's keys. Resetting all
 // hosts in the file together is allowed, since that deletes the cluster.
 func checkSafeToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
-	all, formed := true, false
-	for _, h := range c.Hosts {
-		all = all && slices.Contains(names, h.Name)
-		formed = formed || hosts[h.Name].Kubernetes.Formed
-	}
-	if all || !formed {
+	formed := slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Formed })
+	if !formed || namesAllHosts(c, names) {
 		return nil
 	}
 	for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
@@ -70,6 +58,10 @@ func checkSafeToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []s
 		}
 	}
 	return checkKeysSurvive(c, hosts, names)
+}
+
+func namesAllHosts(c *cluster.Cluster, names []string) bool {
+	return !slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return !slices.Contains(names, h.Name) })
 }
 
 // checkKeysSurvive refuses to reset all reachable control planes that have the CA keys while etcd keeps running

@@ -151,8 +151,8 @@ func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) err
 	for name, f := range v.Hosts {
 		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
 			return fmt.Errorf(
-				"%s belongs to a different cluster than the backup (%s, not %s): run \"kubewright reset\" with "+
-					"that cluster's file to free the host", name, id, a.ClusterID)
+				"%s belongs to a different cluster than the backup, %s (%s) and not %s (%s): run \"kubewright reset\" "+
+					"with that cluster's file to free the host", name, f.Identity.ClusterName, id, a.Cluster, a.ClusterID)
 		}
 		for path, digest := range f.Kubernetes.Shared {
 			if saved, there := a.Files[path]; there && path != credential.BackupKey &&

@@ -170,7 +170,7 @@ func (r restoration) markSteps(v engine.Snapshot) []plan.Step {
 // yet.
 func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 	c, hosts := v.Cluster, v.Hosts
-	every := component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts()
+	every := maps.Clone(component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts())
 	for _, h := range r.removed {
 		if f, reachable := v.Former[h.Name]; reachable && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
 			every[h.Name] = f

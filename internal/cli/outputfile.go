@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+)
+
+// contentKind names a kind of file that may be replaced only by another of its kind.
+type contentKind string
+
+const (
+	otherContent       contentKind = ""
+	clusterFileContent contentKind = "a cluster file"
+	keyContent         contentKind = "a private key"
+	kubeconfigContent  contentKind = "a kubeconfig"
+	encryptedContent   contentKind = "a backup or an encrypted key"
+)
+
+// checkOverwrite returns a usage error if writing content of the given kind to path would destroy a cluster file, a key
+// or a backup. It follows symlinks. Every command that can replace a file that the user names calls it before it does
+// any work.
+func checkOverwrite(path string, writes contentKind) error {
+	if path == "" || path == "-" {
+		return nil
+	}
+	switch info, err := os.Stat(path); {
+	case err == nil && info.IsDir():
+		return cmdline.Usagef("cannot write %s: it is a directory; specify a file", path)
+	case err != nil || !info.Mode().IsRegular():
+		return nil // there is nothing to lose, and writing reports a bad path
+	}
+	start, err := readStart(path)
+	if err != nil {
+		return cmdline.Usagef("refusing to overwrite a file that cannot be checked: %w; choose another file", err)
+	}
+	if holds := classifyContent(start); holds != otherContent && holds != writes {
+		return cmdline.Usagef("refusing to overwrite %s, which is %s; choose another file to write to", path, holds)
+	}
+	return nil
+}
+
+func readStart(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(io.LimitReader(f, v1alpha1.MaxFileSize))
+}
+
+// classifyContent recognizes a file without parsing it, because a cluster file with a mistake is worth keeping too.
+func classifyContent(content []byte) contentKind {
+	text, _ := v1alpha1.Text(content)
+	text = strings.TrimPrefix(text, "\ufeff")
+	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(text) }
+	hasField := func(name, value string) bool {
+		return matches(`(?m)(^|^(--- )?\{(.*,)?)[ \t]*["']?` + name + `["']?\s*:\s*["']?` + value)
+	}
+	switch {
+	case strings.HasPrefix(text, "age-encryption.org/"):
+		return encryptedContent
+	case strings.ContainsRune(text, 0): // an archive may hold any text
+		return otherContent
+	case hasField("apiVersion", `kubewright\.dev/`), hasField("kind", `Cluster\b`):
+		return clusterFileContent
+	case matches(`(?m)^[ \t]*(-{4,5} ?BEGIN [A-Z0-9 ]*(PRIVATE KEY|AGE ENCRYPTED)|AGE-(SECRET-KEY|PLUGIN)-|PuTTY-User-)`):
+		return keyContent
+	case hasField("kind", `Config\b`):
+		return kubeconfigContent
+	}
+	return otherContent
+}

@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+)
+
+var contentSamples = map[string]contentKind{
+	"# prod\r\napiVersion: 'kubewright.dev/v1alpha1'\r\nhosts: [":          clusterFileContent,
+	"\ufeffapiVersion: kubewright.dev/v1alpha1\n":                          clusterFileContent,
+	`{"name":"a","apiVersion":"kubewright.dev/v1alpha1"}`:                  clusterFileContent,
+	"\xff\xfek\x00i\x00n\x00d\x00:\x00C\x00l\x00u\x00s\x00t\x00e\x00r\x00": clusterFileContent,
+
+	"# public key: age1\nAGE-SECRET-KEY-1ABC\n":                       keyContent,
+	"-----BEGIN OPENSSH PRIVATE KEY-----\n":                           keyContent,
+	"-----BEGIN CERTIFICATE-----\n\n-----BEGIN EC PRIVATE KEY-----\n": keyContent,
+	"apiVersion: v1\nkind: Config\n":                                  kubeconfigContent,
+	"age-encryption.org/v1\n\x00":                                     encryptedContent,
+
+	"":                              otherContent,
+	"-----BEGIN CERTIFICATE-----\n": otherContent,
+	"kind: ClusterRole\n":           otherContent,
+	"\x28\xb5\x2f\xfd\x00\n-----BEGIN PRIVATE KEY-----\n": otherContent,
+}
+
+func FuzzClassifyContent(f *testing.F) {
+	for content := range contentSamples {
+		f.Add(content)
+	}
+	f.Fuzz(func(t *testing.T, content string) {
+		got := classifyContent([]byte(content))
+		if want, known := contentSamples[content]; known && got != want {
+			t.Errorf("%q is %q, want %q", content, got, want)
+		}
+	})
+}
+
+func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	c.mustRun(t, "backup key backup.key --file none.yaml")
+	if err := errors.Join(os.Symlink(clusterFile, "link.yaml"),
+		os.WriteFile("hosts.ini", []byte("[kube_control_plane]\nc1 ansible_host=192.0.2.11\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ", "plan -o ",
+		"kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ", "runs show --html ",
+		"init 192.0.2.11 --file ", "import hosts.ini ", "recover-config --last-healthy --out "} {
+		for _, path := range []string{clusterFile, "link.yaml", "backup.key"} {
+			before, _ := os.ReadFile(path)
+			out, code := c.run(command + path)
+			after, _ := os.ReadFile(path)
+			if code == 0 || string(after) != string(before) ||
+				!strings.Contains(out, "overwrite "+path) && !strings.Contains(out, path+" already exists") {
+				t.Fatalf("%s%s exits with %d:\n%s", command, path, code, out)
+			}
+		}
+	}
+}
+
+func TestCommandsReplaceTheirEarlierOutput(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	for range 2 {
+		for _, line := range []string{"bundle export v1.37.1 --file a", "plan --out b", "runs show --html c"} {
+			c.mustRun(t, line)
+		}
+	}
+	for content, kind := range contentSamples {
+		if err := errors.Join(os.WriteFile("d", []byte(content), 0o600), checkOverwrite("d", kind)); err != nil {
+			t.Error(err)
+		}
+	}
+}

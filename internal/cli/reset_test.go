@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+func (c *memoryCluster) mustRun(t *testing.T, line string) string {
+	t.Helper()
+	out, code := c.run(line)
+	if code != 0 {
+		t.Fatalf("%s exits with %d:\n%s", line, code, out)
+	}
+	return out
+}
+
+// belongsTo reports whether the host has the identity of the named cluster.
+func (c *memoryCluster) belongsTo(cluster string) bool {
+	identity, _ := resource.ReadIfExists(c.env, files.IdentityPath)
+	return strings.Contains(string(identity), `"`+cluster+`"`)
+}
+
+func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	file, _ := os.ReadFile(clusterFile)
+	if err := os.WriteFile(clusterFile, []byte(strings.Replace(string(file), "prod", "staging", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"reset --all --yes", "reset c1 --yes -o json", "reset --forget w1 --yes", "apply --yes",
+		"restore newest --yes --cluster staging", "etcd recover --from c1 --yes --cluster staging",
+		"node reboot c1 --yes", "node drain c1 --yes", "node cordon c1", "backup now", "backup test",
+		"backup open -- true", "kubeconfig", "join-command"} {
+		out, code := c.run(line)
+		if code != exitFailed || !c.belongsTo("prod") ||
+			!strings.Contains(out, "describes cluster staging, but c1 belongs to cluster prod") {
+			t.Errorf("%s exits with %d:\n%s", line, code, out)
+		}
+	}
+	if out := c.mustRun(t, "apply --force --yes --cluster staging"); !c.belongsTo("staging") {
+		t.Errorf("--force does not rename the cluster:\n%s", out)
+	}
+}
+
+func TestResetOfAllHostsNeedsTheClusterNameOrYes(t *testing.T) {
+	c := newMemoryCluster(t)
+	for _, try := range []struct {
+		line, typed string
+		resets      bool
+	}{
+		{"reset --all", "y", false},
+		{"reset c1", "y", false},
+		{"reset --all", "prod", true},
+		{"reset --all --yes", "", true},
+		{"reset --all --yes --output json", "", true},
+	} {
+		c.mustRun(t, "apply --yes")
+		out, code := c.runWithInput(terminal(t, try.typed), try.line)
+		if (code == 0) != try.resets || c.belongsTo("prod") == try.resets ||
+			!strings.Contains(out, "deletes the whole cluster prod") || !strings.Contains(out, "the backups in") {
+			t.Errorf("%s with the answer %q exits with %d:\n%s", try.line, try.typed, code, out)
+		}
+	}
+}

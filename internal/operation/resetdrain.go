@@ -1,0 +1,43 @@
+package operation
+
+import (
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// nodesToDrain splits the nodes that are reset into those that are drained first and the others. A drain needs a ready
+// API server, and a kubelet and runtime that can stop Pods. If the whole cluster is deleted, both lists are empty.
+func (r Reset) nodesToDrain(v engine.Snapshot, scope resetScope) (drained, undrained []string) {
+	if namesAllHosts(v.Cluster, scope.named) {
+		return nil, nil
+	}
+	executor, _, err := readyAPI(v)
+	possible := !r.SkipDrain && err == nil && v.Hosts[executor].Identity.Cluster == scope.cluster
+	for _, name := range scope.named {
+		switch f := scope.hosts[name]; {
+		case !f.Kubernetes.Joined || scope.left[name].Left || scope.mayReset(name, f.Identity) != nil:
+		case possible && f.Kubernetes.Kubelet && !f.Kubernetes.RuntimeDown:
+			drained = append(drained, name)
+		default:
+			undrained = append(undrained, name)
+		}
+	}
+	return drained, undrained
+}
+
+// drainRound returns the round that drains nodes before the reset. Their Node objects stay cordoned until an apply
+// installs the hosts again, or removes them.
+func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, error) {
+	executor, api, err := readyAPI(v)
+	round := engine.Round{Then: Reset{Hosts: r.Hosts, SkipDrain: true},
+		Explain: advise("No host was reset. Run the command again, or pass --skip-drain to kill the remaining Pods; " +
+			"to keep a node instead, run \"kubewright node uncordon\"")}
+	for _, name := range nodes {
+		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
+			// A kubelet that runs may still be cut off from the API.
+			Resources: []resource.Resource{kubenode.Drain{API: api, Node: name, Dead: true}}})
+	}
+	return round, err
+}

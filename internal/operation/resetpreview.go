@@ -1,0 +1,59 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/inventory"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/engine"
+)
+
+// ResetPreview describes the effects of a reset.
+type ResetPreview struct {
+	Cluster string
+	// All is true if the reset covers every host in the cluster file, and therefore deletes the cluster.
+	All bool
+	// Hosts lists the named hosts, except for those that are known to be refused.
+	Hosts []string
+	// Etcd lists the hosts that have etcd data, and ControlPlanes those that can have keys and backups.
+	Etcd, ControlPlanes []string
+	// Drained lists the nodes that are drained first, and Undrained the other nodes. Both are empty if All is true.
+	Drained, Undrained []string
+}
+
+// Preview returns the effects of the reset, or the reason why it is refused. It takes no locks and changes nothing.
+func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, error) {
+	v, err := s.Snapshot(ctx, r.Needs())
+	if err != nil {
+		return ResetPreview{}, err
+	}
+	scope, err := newResetScope(v, r.Hosts)
+	if err != nil {
+		return ResetPreview{}, err
+	}
+	p := ResetPreview{Cluster: v.Cluster.Name, All: namesAllHosts(v.Cluster, scope.named)}
+	p.Drained, p.Undrained = r.nodesToDrain(v, scope)
+	var refusals []error
+	for _, name := range scope.named {
+		f, reachable := scope.hosts[name]
+		if err := scope.mayReset(name, f.Identity); reachable && err != nil {
+			refusals = append(refusals, err)
+			continue
+		}
+		p.Hosts = append(p.Hosts, name)
+		k, h := f.Kubernetes, v.Cluster.Host(name)
+		if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(v.Cluster, f) {
+			p.Etcd = append(p.Etcd, name)
+		}
+		if k.CAs[pki.Kubernetes].Key || h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			p.ControlPlanes = append(p.ControlPlanes, name)
+		}
+	}
+	if len(p.Hosts) == 0 {
+		return p, errors.Join(refusals...)
+	}
+	return p, nil
+}

@@ -1,0 +1,30 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui/words"
+)
+
+// ResetPreview returns a description of what a reset deletes, without a final newline.
+func ResetPreview(p operation.ResetPreview) string {
+	lines := []string{fmt.Sprintf("Resetting %s of cluster %s deletes:", words.Count(len(p.Hosts), "host"), p.Cluster)}
+	if p.All {
+		lines[0] = fmt.Sprintf("This deletes the whole cluster %s:", p.Cluster)
+	}
+	add := func(format string, hosts []string) {
+		if len(hosts) > 0 {
+			lines = append(lines, fmt.Sprintf(format, words.Join(hosts, 20)))
+		}
+	}
+	add("  - Kubernetes and its containers, images, Pod logs and emptyDir volumes on %s", p.Hosts)
+	add("  - the etcd data, which holds all Kubernetes objects, on %s", p.Etcd)
+	add("  - the cluster's keys, and the backups in "+v1alpha1.DefaultBackups+", on %s", p.ControlPlanes)
+	lines = append(lines, "The files in persistent volumes, and backups that are stored elsewhere, are kept.")
+	add("Drained first: %s.", p.Drained)
+	add("Not drained, so Pods are killed without a grace period: %s.", p.Undrained)
+	return strings.Join(lines, "\n")
+}
