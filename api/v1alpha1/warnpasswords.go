@@ -37,7 +37,8 @@ func isPassword(name string, value any) bool {
 	case nil, bool, []any, map[string]any:
 		return false
 	case string:
-		if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") || strings.Contains(value, "$(") {
+		if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") ||
+			strings.Contains(value, "$(") {
 			return false
 		}
 		if address, err := url.Parse(value); err == nil {

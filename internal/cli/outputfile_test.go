@@ -45,9 +45,9 @@ func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
 		os.WriteFile("hosts.ini", []byte("[kube_control_plane]\nc1 ansible_host=192.0.2.11\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ", "plan -o ",
-		"kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ", "runs show --html ",
-		"init 192.0.2.11 --file ", "import hosts.ini ", "recover-config --last-healthy --out "} {
+	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ",
+		"plan -o ", "kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ",
+		"runs show --html ", "init 192.0.2.11 --file ", "import hosts.ini ", "recover-config --last-healthy --out "} {
 		for _, path := range []string{clusterFile, "link.yaml", "backup.key"} {
 			before, _ := os.ReadFile(path)
 			out, code := c.run(command + path)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -21,7 +20,7 @@ import (
 
 func newReset(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
-	var yes, all, forget, skipDrain bool
+	var all, forget, skipDrain bool
 	var file string
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
@@ -55,7 +54,7 @@ resume.`,
 			if err != nil {
 				return err
 			}
-			if !yes {
+			if !f.consent.yes {
 				if err := requireInteractive(c, f.output); err != nil {
 					return err
 				}
@@ -74,9 +73,9 @@ resume.`,
 			switch err = checkResettable(w, names); {
 			case err != nil:
 			case forget:
-				err = forgetHosts(c, w, names, yes)
+				err = forgetHosts(c, w, names)
 			default:
-				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output, yes)
+				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output)
 			}
 			w.end(err)
 			w.Close()
@@ -93,9 +92,10 @@ resume.`,
 	}
 	f.add(c, "o")
 	f.addLockTimeout(c)
+	f.addClusterName(c)
 	c.Flags().BoolVar(&forget, "forget", false,
 		"stop tracking hosts that were removed from the cluster file and are permanently gone, without contacting them")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&all, "all", false, "reset all hosts, including those removed from the cluster file")
 	c.Flags().BoolVar(&skipDrain, "skip-drain", false, "kill the Pods of running nodes instead of evicting them")
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
@@ -114,8 +114,8 @@ func checkResettable(w *clusterSession, names []string) error {
 }
 
 // forgetHosts stops tracking former hosts.
-func forgetHosts(c *cobra.Command, w *clusterSession, names []string, yes bool) error {
-	if !yes {
+func forgetHosts(c *cobra.Command, w *clusterSession, names []string) error {
+	if !w.consent.yes {
 		question := fmt.Sprintf("Forget %s? Everything that Kubewright installed on %s will remain, and resetting "+
 			"this cluster will no longer remove it. Plans will stop mentioning forgotten hosts.",
 			strings.Join(names, ", "), words.Count(len(names), "host"))
@@ -126,19 +126,14 @@ func forgetHosts(c *cobra.Command, w *clusterSession, names []string, yes bool) 
 	return operation.Forget{Hosts: names}.Run(c.Context(), w.Session)
 }
 
-// reset shows what a reset deletes, asks for confirmation unless yes is true, and runs it.
-func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output string, yes bool) error {
+// reset shows what a reset deletes, asks for confirmation unless --yes is set, and runs it.
+func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output string) error {
 	preview, err := op.Preview(c.Context(), w.Session)
 	if err != nil {
 		return err
 	}
-	if output == "json" {
-		w.event(event.Event{Kind: event.Note, Message: report.ResetPreview(preview)})
-	} else {
-		err = w.printLine(c, report.ResetPreview(preview))
-	}
-	switch {
-	case err != nil || yes:
+	switch err = w.showPreview(c, output, report.ResetPreview(preview)); {
+	case err != nil || w.consent.yes:
 	case preview.All:
 		err = confirmClusterDeletion(c, w)
 	default:
@@ -164,7 +159,7 @@ func confirmClusterDeletion(c *cobra.Command, w *clusterSession) error {
 	if err := w.printLine(c, note); err != nil {
 		return err
 	}
-	if err := w.paused(func() error { return nameConfirmation{}.ask(c, w.cluster.Name) }); err != nil {
+	if err := w.confirmName(c); err != nil {
 		return err
 	}
 	if noBackup == nil {

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"bytes"
+	"errors"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -28,11 +31,12 @@ func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
 	c := newMemoryCluster(t)
 	c.mustRun(t, "apply --yes")
 	file, _ := os.ReadFile(clusterFile)
-	if err := os.WriteFile(clusterFile, []byte(strings.Replace(string(file), "prod", "staging", 1)), 0o600); err != nil {
+	copied := strings.Replace(string(file), "prod", "staging", 1)
+	if err := os.WriteFile(clusterFile, []byte(copied), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"reset --all --yes", "reset c1 --yes -o json", "reset --forget w1 --yes", "apply --yes",
-		"restore newest --yes --cluster staging", "etcd recover --from c1 --yes --cluster staging",
+	for _, line := range []string{"reset --all --yes", "reset c1 --yes -o json", "reset --forget w1 --yes",
+		"apply --yes", "restore newest --yes --cluster staging", "etcd recover --from c1 --yes --cluster staging",
 		"node reboot c1 --yes", "node drain c1 --yes", "node cordon c1", "backup now", "backup test",
 		"backup open -- true", "kubeconfig", "join-command"} {
 		out, code := c.run(line)
@@ -64,5 +68,24 @@ func TestResetOfAllHostsNeedsTheClusterNameOrYes(t *testing.T) {
 			!strings.Contains(out, "deletes the whole cluster prod") || !strings.Contains(out, "the backups in") {
 			t.Errorf("%s with the answer %q exits with %d:\n%s", try.line, try.typed, code, out)
 		}
+	}
+}
+
+func TestResetWaitsForTheBackupUnlessItIsDeclined(t *testing.T) {
+	const name = "prod-20261220T130000Z-m1"
+	info, err := os.ReadFile("../host/backup/testdata/unsigned/" + name + ".json")
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	if err := errors.Join(err, os.Mkdir(name+".backup", 0o700), // makes the download fail
+		c.env.Files.Write(v1alpha1.DefaultBackups+"/"+name+".json", resource.Attributes{}, bytes.NewReader(info)),
+	); err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := c.runWithInput(terminal(t, "prod\n"), "reset --all"); !c.belongsTo("prod") ||
+		!strings.Contains(out, "the backup was not downloaded") {
+		t.Errorf("with a failed download:\n%s", out)
+	}
+	if out, code := c.runWithInput(terminal(t, "prod\nno"), "reset --all"); code != 0 || c.belongsTo("prod") {
+		t.Errorf("with a declined download:\n%s", out)
 	}
 }

@@ -95,14 +95,17 @@ func (w *clusterSession) confirmPreview(c *cobra.Command, output string, show fu
 	if err := show(&text); err != nil {
 		return err
 	}
-	w.event(event.Event{Kind: event.Warning, Message: strings.TrimSpace(text.String()), Planned: true})
-	if output == "text" {
-		w.view.Pause()
-		_, err := io.WriteString(c.OutOrStdout(), text.String())
-		w.view.Resume()
-		if err != nil {
-			return err
-		}
+	if err := w.showPreview(c, output, strings.TrimSuffix(text.String(), "\n")); err != nil {
+		return err
 	}
 	return w.confirmName(c)
+}
+
+// showPreview emits a warning event with the effects of a destructive command, and prints them if the output is text.
+func (w *clusterSession) showPreview(c *cobra.Command, output, text string) error {
+	w.event(event.Event{Kind: event.Warning, Message: strings.TrimSpace(text), Planned: true})
+	if output != "text" {
+		return nil
+	}
+	return w.printLine(c, text)
 }

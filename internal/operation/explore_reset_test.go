@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -175,6 +176,18 @@ func TestResetOfANodeThatCannotBeDrained(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDeletionProtectionRefusesAResetBeforeTheDrain(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["reset all hosts"])
+	s.input.Cluster.DeletionProtection = new(true)
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{})
+		err := w.lockAndRun(Reset{Hosts: []string{"w1"}})
+		if _, refused := errors.AsType[*engine.ProtectedError](err); !refused || w.started > 0 {
+			w.violation("the reset starts %d steps, and returns %v", w.started, err)
+		}
+	})
 }
 
 func TestNoCommandChangesAClusterOfAnotherName(t *testing.T) {

@@ -31,7 +31,7 @@ func TestWhoseHostsAreReset(t *testing.T) {
 				"w1": in("w1", "y")}, named: all, id: "x"},
 		{name: "core hosts agree on another name",
 			hosts: map[string]facts.Host{"c1": called("c1", "x", "demo"), "c2": called("c2", "x", "demo")},
-			named: all, unclear: "describes cluster prod, but c1 and c2 belong to cluster demo"},
+			named: all, unclear: "describes cluster prod, but c1, c2 belong to cluster demo"},
 		{name: "the cluster is half renamed",
 			hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"), "c2": called("c2", "x", "demo")},
 			named: all, id: "x"},

@@ -34,6 +34,9 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 	round := engine.Round{Then: Reset{Hosts: r.Hosts, SkipDrain: true},
 		Explain: advise("No host was reset. Run the command again, or pass --skip-drain to kill the remaining Pods; " +
 			"to keep a node instead, run \"kubewright node uncordon\"")}
+	for _, name := range r.Hosts { // deletion protection must refuse the reset before any Pod is evicted
+		round.Removes = append(round.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
+	}
 	for _, name := range nodes {
 		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
 			// A kubelet that runs may still be cut off from the API.

@@ -172,7 +172,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 	c, hosts := v.Cluster, v.Hosts
 	every := maps.Clone(component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts())
 	for _, h := range r.removed {
-		if f, reachable := v.Former[h.Name]; reachable && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
+		if f, ok := v.Former[h.Name]; ok && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
 			every[h.Name] = f
 		}
 	}

@@ -114,6 +114,7 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 				for _, h := range w.Cluster.Hosts {
 					f := w.Hosts[h.Name]
 					f.Identity = clustertest.HostInCluster(h.Name, "id").Identity
+					f.Identity.ClusterName = w.Cluster.Name
 					if c.claimed && h.Name == "w1" {
 						f.Identity.Machine = c.entry.Machine
 					}

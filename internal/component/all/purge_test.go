@@ -12,16 +12,18 @@ import (
 
 // files.Directory recognizes data directories by path and mode, which must agree with what the components declare.
 func TestOnlyDataDirectoriesKeepTheUsersEntries(t *testing.T) {
-	entries := map[string]string{v1alpha1.Containerd: "io.containerd.content.v1.content", v1alpha1.CRIO: "overlay-images",
-		v1alpha1.Docker: "overlay2"}
+	entries := map[string]string{v1alpha1.Containerd: "io.containerd.content.v1.content",
+		v1alpha1.CRIO: "overlay-images", v1alpha1.Docker: "overlay2"}
 	checked := map[string]bool{}
-	for name, topology := range alltest.Topologies(t) {
+	for name := range entries {
+		topology := alltest.Topologies(t)["one host"]
+		topology.File += "runtime: {name: " + name + "}\n"
 		in := topology.Input(t)
 		own := map[string]string{in.Cluster.Etcd.DataDir: "member", in.Cluster.Etcd.Events.DataDir: "member"}
 		for _, h := range in.Cluster.Hosts {
 			own[in.Cluster.RuntimeOf(h).Root] = entries[in.Cluster.RuntimeOf(h).Name]
 		}
-		steps, _ := all.Standard(clustertest.Everything())(in)
+		steps, _ := all.Standard(withOptional(clustertest.Everything()))(in)
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				if d, _ := r.(files.Directory); d.Purge {
