@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
@@ -35,8 +36,10 @@ func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 // notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
 func notReset(c component.Context) []string {
 	var list []string
-	for name, h := range inventory.Merged(c.Hosts) {
-		if h.Left && c.Cluster.Host(name) == nil {
+	for name, h := range inventory.NotInFile(c.Cluster, c.Hosts, nil) {
+		// A machine that is back under a new name leaves again, with a reset. If it counted until then, the policy
+		// would be deleted in a later round, unannounced.
+		if h.Left && !slices.ContainsFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == name }) {
 			list = append(list, name)
 		}
 	}
