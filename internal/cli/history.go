@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -82,7 +81,7 @@ func readHistory(c *cobra.Command, w *clusterSession) (operation.History, error)
 	w.view.Pause()
 	defer w.view.Resume()
 	for _, host := range h.Unreachable {
-		fmt.Fprintf(c.ErrOrStderr(), "Warning: %s is unreachable, and may have newer revisions\n", host)
+		warningsOf(c).warn(host + " is unreachable, and may have newer revisions")
 	}
 	return h, err
 }
