@@ -27,6 +27,7 @@ import (
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
 type memoryCluster struct {
 	findings []plan.Finding // findings lists the problems that every plan for this fake cluster reports.
+	steps    []plan.Step
 	connect  fleet.Connect
 	arch     string // the architecture that the host reports
 	env      *resource.Env
@@ -91,7 +92,7 @@ func (c *memoryCluster) run(line string) (output string, code int) {
 
 func (c *memoryCluster) runWithInput(in io.Reader, line string) (output string, code int) {
 	components := func(*bundle.Bundle) all.Components {
-		return func(all.Input) ([]plan.Step, []plan.Finding) { return nil, c.findings }
+		return func(all.Input) ([]plan.Step, []plan.Finding) { return c.steps, c.findings }
 	}
 	root := newRoot(dependencies{components: components, connect: c.connect})
 	var out strings.Builder
