@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 )
 
@@ -27,7 +27,7 @@ func destructiveKinds() []resource.Resource {
 	return []resource.Resource{
 		etcdmember.Absent{}, etcdmember.Retired{}, etcdmember.StaleData{}, kubenode.Absent{}, credential.NoCAKey{},
 		checkpoint.Valid{}, container.StaticPodsGone{}, container.RuntimeChanged{}, container.RootMoved{},
-		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, manifest.Pruned{},
+		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, objectset.Pruned{},
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // served is an in-memory API server, and the objects created in it.
@@ -72,7 +72,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects, addon.Removed, manifest.Pruned, manifest.Trimmed, helm.Removed: // these only delete
+	case kubeapi.Objects, addon.Removed, objectset.Pruned, objectset.Trimmed, helm.Removed: // these only delete
 		return nil
 	}
 	t.Fatalf("the test does not handle %s", r.ID())

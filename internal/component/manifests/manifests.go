@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // RemovedStep is the name of the step that prunes the entries that are no longer in the cluster file.
@@ -44,7 +44,7 @@ func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
 	if len(c.Manifests) == 0 {
 		return nil
 	}
-	return []resource.Report{manifest.Report{API: api, Entries: names(c)}}
+	return []resource.Report{objectset.Report{API: api, Entries: names(c)}}
 }
 
 func names(c *cluster.Cluster) []string {
@@ -59,7 +59,7 @@ func names(c *cluster.Cluster) []string {
 // a blocking finding and a step that fails.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	entries := in.Cluster.Applications.Manifests
-	objects := make([][]manifest.Object, len(entries))
+	objects := make([][]objectset.Object, len(entries))
 	steps := make([]plan.Step, len(entries))
 	var findings []plan.Finding
 	room := maxRequest
@@ -71,7 +71,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				"createOnce to install Flux or Argo CD", maxRequest>>20)
 		} else {
 			room -= size
-			objects[i], err = manifest.ObjectsOf(m)
+			objects[i], err = objectset.ObjectsOf(m)
 		}
 		if err != nil {
 			steps[i].Unavailable = true
@@ -82,15 +82,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
 	prunes := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests) && in.Restore == nil && in.Restored == nil
-	namesakes, listings := manifest.Namesakes(objects), make([]manifest.Listing, len(entries))
+	namesakes, listings := objectset.Namesakes(objects), make([]objectset.Listing, len(entries))
 	for i := range entries {
-		listings[i] = manifest.ListingOf(objects[i])
+		listings[i] = objectset.ListingOf(objects[i])
 	}
 	for i, m := range entries {
 		if steps[i].Unavailable {
 			continue
 		}
-		e := manifest.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
+		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
 			CreateOnce: m.CreateOnce, Wait: m.Wait}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
 		if prunes && !m.CreateOnce {
@@ -130,8 +130,8 @@ func entryStep(in component.Context, m application.Manifest) plan.Step {
 
 // pruning returns the resources that prune an entry, or all removed entries if entry is empty. The listings belong to
 // the entries of the cluster file, in order.
-func pruning(in component.Context, listings []manifest.Listing, entry string, wait time.Duration) []resource.Resource {
-	l := manifest.Leftovers{API: in.API, Entry: entry}
+func pruning(in component.Context, listings []objectset.Listing, entry string, wait time.Duration) []resource.Resource {
+	l := objectset.Leftovers{API: in.API, Entry: entry}
 	if entry == "" {
 		l.Present = names(in.Cluster)
 	}
@@ -145,5 +145,5 @@ func pruning(in component.Context, listings []manifest.Listing, entry string, wa
 			l.Others = append(l.Others, listings[i]...)
 		}
 	}
-	return []resource.Resource{manifest.Pruned{Leftovers: l, Wait: wait}, manifest.Trimmed{Leftovers: l}}
+	return []resource.Resource{objectset.Pruned{Leftovers: l, Wait: wait}, objectset.Trimmed{Leftovers: l}}
 }

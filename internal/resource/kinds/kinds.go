@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/manifest"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -56,7 +56,7 @@ var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
-	etcdmember.Healthy{}, manifest.Ready{},
+	etcdmember.Healthy{}, objectset.Ready{},
 )
 
 var reportKinds = kindsOf[resource.Report](
@@ -72,7 +72,7 @@ var reportKinds = kindsOf[resource.Report](
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
 	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
-	kubehealth.NamespacesReport{}, kubehealth.LoadBalancersReport{}, manifest.Report{},
+	kubehealth.NamespacesReport{}, kubehealth.LoadBalancersReport{}, objectset.Report{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

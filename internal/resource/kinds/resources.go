@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/manifest"
 	"github.com/kubewright/kubewright/internal/resource/mount"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -106,7 +106,7 @@ var resourceKinds, resourceTraits = register(
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
 			kubeapi.Object{}, kubeapi.BootstrapToken{},
-			manifest.Entry{}, manifest.Trimmed{},
+			objectset.Entry{}, objectset.Trimmed{},
 			addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{},
 			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 			kubenode.Node{}, kubenode.Cordon{}, kubenode.Drain{}, kubenode.BackInService{},
@@ -118,7 +118,7 @@ var resourceKinds, resourceTraits = register(
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskPrune, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
 			kubeapi.Objects{},
-			manifest.Pruned{},
+			objectset.Pruned{},
 			helm.Release{}, helm.Removed{},
 			addon.Removed{},
 		},

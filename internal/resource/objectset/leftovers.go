@@ -1,4 +1,4 @@
-package manifest
+package objectset
 
 import (
 	"cmp"

@@ -1,7 +1,7 @@
 // Package manifest applies the entries of manifests in the cluster file. Entry applies an entry's objects and lists
 // them in a record in the cluster. Pruned deletes the recorded objects that the cluster file no longer lists, and
 // Trimmed then removes them from the record. Ready and Report check an entry's workloads.
-package manifest
+package objectset
 
 import (
 	"cmp"
