@@ -74,6 +74,12 @@ type Downstream interface {
 	Upstream() (process ID, writers []ID)
 }
 
+// Bounded is a resource that finds the objects to delete by observing them, and may find more than the plan showed.
+type Bounded interface {
+	// Bound returns a copy that makes no deletions other than those among the planned changes.
+	Bound(planned []Change) Resource
+}
+
 // Remembered reports whether a host records a resource, either to undo it or to apply it again when one of its inputs
 // is removed.
 func Remembered(r Resource) bool {

@@ -16,7 +16,7 @@ type Kind struct {
 	Kind       string // "DaemonSet"
 	Plural     string // "daemonsets", as in request paths
 	Namespaced bool
-	// Made is set if objects of this kind are never pruned, usually because kubelets, controllers or users create them.
+	// Made is set if kubelets, controllers or users create most objects of this kind. Plans do not list them by label.
 	Made bool
 }
 
@@ -24,8 +24,7 @@ func (k Kind) resource() schema.GroupVersionResource {
 	return schema.FromAPIVersionAndKind(k.APIVersion, k.Kind).GroupVersion().WithResource(k.Plural)
 }
 
-// kinds lists the kinds that every cluster needs, so that they cost no API discovery. Each component lists all of
-// them that are not Made when it prunes. Client.Kind finds the others.
+// kinds lists the kinds that every cluster needs, so that they cost no API discovery. Client.Kind finds the others.
 var kinds = []Kind{
 	{APIVersion: "v1", Kind: "Namespace", Plural: "namespaces"},
 	{APIVersion: "v1", Kind: "Node", Plural: "nodes", Made: true},

@@ -24,6 +24,8 @@ type Manifest struct {
 	Wait time.Duration
 	// Objects lists the objects in the order of their files and lines. Lists are flattened.
 	Objects []Object
+	// EmptyFiles names the files without objects, relative to the cluster file.
+	EmptyFiles []string
 	// Err reports why the entry could not be read, with the file and line. Objects is then empty, and nothing of the
 	// entry may be changed or pruned.
 	Err error

@@ -31,7 +31,7 @@ func Load(spec *v1alpha1.Cluster, resolve func(string) string) Set {
 	s := Declared(spec)
 	for i := range s.Manifests {
 		m := &s.Manifests[i]
-		m.Objects, m.Err = readManifest(m.Manifest, file{m.Path, resolve(m.Path)})
+		m.Err = m.load(file{m.Path, resolve(m.Path)})
 	}
 	for i := range s.Charts {
 		s.Charts[i].Err = s.Charts[i].load(resolve)

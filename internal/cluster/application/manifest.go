@@ -10,24 +10,24 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
 )
 
 const kustomizeAdvice = `Kustomize is not supported; write the output of "kubectl kustomize" to a file, ` +
 	"and use that file as the path"
 
-// readManifest returns the objects in a file or directory. It returns none if there is any error.
-func readManifest(m v1alpha1.Manifest, root file) ([]Object, error) {
+// load reads the objects in a file or directory. It keeps none if there is any error.
+func (m *Manifest) load(root file) error {
 	p := newManifestParser(m.Namespace)
 	if err := p.read(root); err != nil {
-		return nil, err
+		return err
 	}
 	if len(p.objects) == 0 {
-		return nil, root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
+		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
 	}
-	return p.objects, nil
+	m.Objects, m.EmptyFiles = p.objects, p.emptyFiles
+	return nil
 }
 
 // isManifestFile reports whether a file or subdirectory belongs to a manifest.
@@ -51,10 +51,11 @@ type identity struct{ group, kind, namespace, name string }
 
 // manifestParser collects the objects of one entry.
 type manifestParser struct {
-	namespace string // for objects that name none
-	converter kubeyaml.Converter
-	objects   []Object
-	defined   map[identity]Object
+	namespace  string // for objects that name none
+	converter  kubeyaml.Converter
+	objects    []Object
+	emptyFiles []string
+	defined    map[identity]Object
 }
 
 func newManifestParser(namespace string) *manifestParser {
@@ -79,6 +80,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 	if err != nil {
 		return err
 	}
+	before := len(p.objects)
 	for _, n := range documents {
 		value, err := p.converter.Value(n)
 		if err != nil {
@@ -87,6 +89,9 @@ func (p *manifestParser) parse(f file, content []byte) error {
 		if err := p.add(f, n, value); err != nil {
 			return err
 		}
+	}
+	if len(p.objects) == before {
+		p.emptyFiles = append(p.emptyFiles, f.name)
 	}
 	return nil
 }

@@ -11,5 +11,8 @@ import (
 // A real API server validates the add-ons' objects, sets defaults and tracks the owners of fields.
 func TestAddonsWithAPIServer(t *testing.T) {
 	s := apiservertest.Start(t)
-	addonCluster{t, s.Env, s.API}.checkLifecycle()
+	c := addonCluster{T: t, env: s.Env, api: s.API}
+	c.checkCopies()
+	c.checkUpdate()
+	c.checkLifecycle()
 }

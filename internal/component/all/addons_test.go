@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/addon/localstorage"
 	"github.com/kubewright/kubewright/internal/component/addon/metallb"
 	"github.com/kubewright/kubewright/internal/component/addon/traefik"
@@ -24,12 +25,12 @@ import (
 
 func TestAddonsLifecycle(t *testing.T) {
 	_, env, api := kubeapitest.Start(t)
-	addonCluster{t, env, api}.checkLifecycle()
+	addonCluster{T: t, env: env, api: api}.checkLifecycle()
 }
 
 func TestAddonsThatAreOffCostOneRequest(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
-	if got := (addonCluster{t, env, api}).plan(""); got != "" {
+	if got := (addonCluster{T: t, env: env, api: api}).plan(""); got != "" {
 		t.Errorf("the plan is not empty:\n%s", got)
 	}
 	if requests := a.Requests(); len(requests) != 1 {
@@ -42,6 +43,9 @@ type addonCluster struct {
 	*testing.T
 	env *resource.Env
 	api kubeapi.API
+	// withDNS adds CoreDNS, and inherited holds the add-ons of the cluster file that an earlier release stored.
+	withDNS   bool
+	inherited string
 }
 
 // checkLifecycle turns the add-ons on, switches Traefik between its modes, and turns them off.
@@ -94,8 +98,15 @@ func (c addonCluster) resources(fields string) (list []resource.Resource) {
 	c.Helper()
 	in := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+fields+"}")
 	in.API = c.api
-	for _, one := range []component.Component{localstorage.Component(), metallb.Component(), traefik.Component(),
-		addons.RemovalComponent()} {
+	if c.inherited != "" {
+		old := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+c.inherited+"}")
+		in.Stored.Inherited = old.Cluster.Cluster
+	}
+	all := component.List{localstorage.Component(), metallb.Component(), traefik.Component(), addons.RemovalComponent()}
+	if c.withDNS {
+		all = append(all, dns.Component())
+	}
+	for _, one := range all {
 		steps, findings := one.Steps(in)
 		if len(findings) > 0 {
 			c.Fatal(findings)

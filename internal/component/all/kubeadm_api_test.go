@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -72,8 +71,8 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects, addon.Removed, objectset.Pruned, objectset.Trimmed, helm.Removed: // these only delete
-		return nil
+	case objectset.Recorded, objectset.Pruned, objectset.RemovedAddons, objectset.Leftovers, helm.Removed:
+		return nil // these only record and delete
 	}
 	t.Fatalf("the test does not handle %s", r.ID())
 	return nil

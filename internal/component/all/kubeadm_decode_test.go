@@ -219,6 +219,7 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 	delete(fields, "status") // set by the API server, like the fields below
 	if metadata, ok := fields["metadata"].(map[string]any); ok {
 		delete(metadata, "resourceVersion")
+		delete(metadata, "uid")
 		delete(metadata, "managedFields")
 		delete(metadata, "creationTimestamp")
 	}

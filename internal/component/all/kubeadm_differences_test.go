@@ -135,7 +135,7 @@ func deliberate() []difference {
 				"the API, and uses this flag for control planes that join"},
 
 		{everyObject, "metadata.labels[app.kubernetes.io/managed-by]", "", "kubewright",
-			"together with the next label, identifies objects to prune when they are no longer needed"},
+			"marks the objects that Kubewright applied"},
 		{everyObject, "metadata.labels[kubewright.dev/component]", "", anyValue,
 			"names the component that the object belongs to"},
 

@@ -57,7 +57,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	return []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
+		Resources: in.OnlyObjects(owner, objects),
 		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
 		// it runs on control plane nodes
 		Needs:    []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},

@@ -75,9 +75,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
 	first := step(Roles)
 	first.Needs, first.Provides = []plan.Goal{component.APIReady}, []plan.Goal{component.Access}
-	for _, o := range slices.Concat(objects[0], objects[1]) {
-		first.Resources = append(first.Resources, o)
-	}
+	first.Resources = component.AsResources(slices.Concat(objects[0], objects[1]))
 	second := step(Join)
 	second.Needs, second.Provides = []plan.Goal{component.Access}, []plan.Goal{component.CanJoin}
 	if joining(in.Context) {
@@ -86,10 +84,9 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	third := step(Records)
 	// kubeadm reads the cluster's version from these records, so they wait for an upgrade to finish.
 	third.Needs = []plan.Goal{component.Access, component.Upgraded}
-	for _, o := range objects[2] {
-		third.Resources = append(third.Resources, o)
-	}
-	third.Resources = append(third.Resources, kubeapi.NewObjects(in.API, owner, slices.Concat(objects[:]...)))
+	// The roles are recorded late, to keep the first step short. No cluster file can turn them off.
+	set := in.ObjectSet(owner, slices.Concat(objects[:]...))
+	third.Resources = set.Around(in.API, component.AsResources(objects[2])...)
 	return []plan.Step{first, second, third}, nil
 }
 

@@ -29,7 +29,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Provides: []plan.Goal{component.Networked},
 	}
 	if in.Cluster.KubeProxy.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
 	problems := checkKernels(in)
@@ -56,7 +56,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error()})
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
+	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, problems
 }

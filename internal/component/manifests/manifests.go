@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // RemovedStep is the name of the step that prunes the entries that are no longer in the cluster file.
@@ -90,16 +91,17 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if steps[i].Unavailable {
 			continue
 		}
+		findings = append(findings, emptyFiles(m)...)
 		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
 			CreateOnce: m.CreateOnce, Wait: m.Wait}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
 		if prunes && !m.CreateOnce {
-			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait)...)
+			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
 		}
 	}
 	if prunes {
 		removed := step(in, RemovedStep, RemovedStep)
-		removed.Resources = pruning(in, listings, "", removalTime)
+		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
 		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
 		// frees a port or a host name that it needs.
 		applied := plan.Condition{Name: "manifests", Ended: true}
@@ -112,6 +114,18 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, removed)
 	}
 	return steps, findings
+}
+
+// emptyFiles warns about an entry's files without objects, which a failed generator may have left behind.
+func emptyFiles(m application.Manifest) []plan.Finding {
+	if len(m.EmptyFiles) == 0 || m.CreateOnce {
+		return nil
+	}
+	n := len(m.EmptyFiles)
+	return []plan.Finding{{Application: m.Name,
+		Message: fmt.Sprintf("manifest %s: %s %s empty; any objects that %s held are deleted", m.Name,
+			words.Join(m.EmptyFiles, kubeapi.MaxNames), words.Plural(n, "is", "are"), words.Plural(n, "it", "they")),
+		Remedy: "Restore the content, or delete the " + words.Plural(n, "file", "files")}}
 }
 
 func step(in component.Context, name, application string) plan.Step {
@@ -128,10 +142,10 @@ func entryStep(in component.Context, m application.Manifest) plan.Step {
 	return s
 }
 
-// pruning returns the resources that prune an entry, or all removed entries if entry is empty. The listings belong to
+// pruning returns the resource that prunes an entry, or all removed entries if entry is empty. The listings belong to
 // the entries of the cluster file, in order.
-func pruning(in component.Context, listings []objectset.Listing, entry string, wait time.Duration) []resource.Resource {
-	l := objectset.Leftovers{API: in.API, Entry: entry}
+func pruning(in component.Context, listings []objectset.Listing, entry string, wait time.Duration) resource.Resource {
+	l := objectset.Leftovers{Pruner: objectset.Pruner{API: in.API, Wait: wait}, Entry: entry}
 	if entry == "" {
 		l.Present = names(in.Cluster)
 	}
@@ -145,5 +159,5 @@ func pruning(in component.Context, listings []objectset.Listing, entry string, w
 			l.Others = append(l.Others, listings[i]...)
 		}
 	}
-	return []resource.Resource{objectset.Pruned{Leftovers: l, Wait: wait}, objectset.Trimmed{Leftovers: l}}
+	return l
 }

@@ -71,7 +71,7 @@ func TestRequestsOfAnEmptyPlan(t *testing.T) {
 	s, a := fakeSite(t)
 	a.Requests()
 	s.wantEmptyPlan()
-	if r := a.Requests(); len(r) > 2 {
+	if r := a.Requests(); len(r) > 1 {
 		t.Errorf("requests without manifests = %q", r)
 	}
 	var objects []string
@@ -82,7 +82,7 @@ func TestRequestsOfAnEmptyPlan(t *testing.T) {
 	s.apply()
 	a.Requests()
 	s.wantEmptyPlan()
-	if r := a.Requests(); len(r) > len(objects)+5 || strings.Contains(fmt.Sprint(r), "PATCH") {
+	if r := a.Requests(); len(r) > len(objects)+3 || strings.Contains(fmt.Sprint(r), "PATCH") {
 		t.Errorf("requests = %q", r)
 	}
 }
@@ -188,8 +188,8 @@ func TestRecordFormat(t *testing.T) {
 	s, _ := fakeSite(t)
 	s.list("shop", configMap("a", "one"), storageClass)
 	s.apply()
-	const stored = `{"version":1,"applied":true,"objects":[["v1","ConfigMap","ns","a"],` +
-		`["storage.k8s.io/v1","StorageClass","ns","ns"]]}`
+	stored := fmt.Sprintf(`{"version":1,"applied":true,"objects":[["v1","ConfigMap","ns","a",%q],`+
+		`["storage.k8s.io/v1","StorageClass","ns","ns",%q]]}`, s.uid(configMap("a", "")), s.uid(storageClass))
 	s.wantText(s.live(record("shop")), fmt.Sprintf(`"record.json":%q`, stored),
 		`"kubewright.dev/manifest-record":"shop"`)
 	s.unlist("shop")

@@ -3,6 +3,7 @@
 package manifests_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
 )
 
@@ -34,6 +36,37 @@ func TestRealAPIServer(t *testing.T) {
 			}
 			all[name](s)
 		})
+	}
+}
+
+// The StatefulSet controller and the garbage collector must not undo the protection of a claim.
+func TestRealAPIServerWithControllers(t *testing.T) {
+	server := apiservertest.Start(t)
+	server.StartProgram(t, "kube-controller-manager --kubeconfig=conf --leader-elect=false --secure-port=0 "+
+		"--controllers=garbagecollector,statefulset,serviceaccount")
+	s := newSite(t, server.Env, server.API, "controllers")
+	const claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: v-web-0}}"
+	awaitOwner := func(owned bool) {
+		t.Helper()
+		why, err := resource.Poll(t.Context(), s.env, 100*time.Millisecond, time.Minute,
+			func(context.Context) (string, error) {
+				if live := s.live(claim); strings.Contains(live, "StatefulSet") != owned {
+					return "the claim is " + live, nil
+				}
+				return "", nil
+			})
+		if why != "" || err != nil {
+			t.Fatal(why, err)
+		}
+	}
+	for range 2 { // the second StatefulSet takes the claim over
+		s.list("shop", statefulSet("1"))
+		s.apply()
+		awaitOwner(true)
+		s.unlist("shop")
+		s.apply()
+		awaitOwner(false)
+		s.wantPresent(claim)
 	}
 }
 

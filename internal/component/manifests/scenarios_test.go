@@ -12,7 +12,8 @@ var scenarios = map[string]func(*site){
 	"lifecycle": lifecycle, "secrets": secrets, "move": move, "rename": rename, "left-behind": leftBehind,
 	"proof": deletionNeedsProof, "unreadable": unreadableEntry, "owners": otherOwners, "duplicates": duplicates,
 	"create-once": createOnce, "hand-over": handOver, "interrupted": interrupted, "missing": missingPrerequisites,
-	"finalizers": finalizers, "exported": exported, "secret-values": secretValues,
+	"finalizers": finalizers, "exported": exported, "secret-values": secretValues, "re-created": recreated,
+	"old-record": oldRecord, "empty-file": emptyFile, "operator": operatorsClaims, "scale-down": scaleDown,
 }
 
 func TestScenarios(t *testing.T) {
@@ -170,6 +171,45 @@ func deletionNeedsProof(s *site) {
 	s.wantPlan("record of manifest shop: present → absent", "!deleted")
 	s.apply()
 	s.wantPresent(configMap("replaced", ""), configMap("relabelled", ""), configMap("copy", ""))
+}
+
+// recreate deletes a ConfigMap of the entry shop, and applies a copy as a field manager.
+func (s *site) recreate(name, manager string) {
+	s.delete(configMap(name, ""))
+	copied := s.decode(configMap(name+", labels: {kubewright.dev/manifest: shop}", "one"))
+	if _, err := s.client.ApplyStrict(s.Context(), copied, manager, false); err != nil {
+		s.Fatal(err)
+	}
+}
+
+func recreated(s *site) {
+	s.list("shop", configMap("exact", "one"), configMap("listed", "one"), configMap("repaired", "one"))
+	s.apply()
+	s.recreate("listed", "kubectl")
+	s.delete(configMap("repaired", ""))
+	s.wantPlan("listed: unmanaged → adopted")
+	s.apply()
+	s.recreate("exact", "kubewright-manifests")
+	s.unlist("shop")
+	s.wantPlan("exact: managed → left behind (it was deleted and re-created")
+	s.apply()
+	s.wantPresent(configMap("exact", ""), configMap("listed", ""))
+	s.wantAbsent(configMap("repaired", ""))
+}
+
+// Records without UIDs exist in clusters.
+func oldRecord(s *site) {
+	s.list("shop", configMap("a", "one"), configMap("b", "one"), configMap("c", "one"))
+	s.apply()
+	s.patch(record("shop"), `{data: {record.json: '{"version":1,"applied":true,"objects":[`+
+		`["v1","ConfigMap","$NS","a"],["v1","ConfigMap","$NS","b"],["v1","ConfigMap","$NS","c"]]}'}}`)
+	s.wantPlan("record of manifest shop: outdated → up to date", "!ConfigMap")
+	s.recreate("c", "kubectl")
+	s.list("shop", configMap("a", "one"))
+	s.apply()
+	s.wantAbsent(configMap("b", ""))
+	s.wantPresent(configMap("c", ""))
+	s.wantText(s.live(record("shop")), s.uid(configMap("a", "")))
 }
 
 func unreadableEntry(s *site) {

@@ -111,6 +111,9 @@ func (s *site) plan() string {
 			case o.Blocked != "":
 				lines = append(lines, "blocked: "+o.Blocked)
 			default:
+				if o.Warning != "" {
+					lines = append(lines, "warning: "+o.Warning, o.Remedy)
+				}
 				for _, c := range r.Diff(o) {
 					lines = append(append(lines, c.String()), c.Lines...)
 				}
@@ -259,6 +262,11 @@ func (s *site) live(object string) string {
 		s.Fatal(err)
 	}
 	return string(text)
+}
+
+func (s *site) uid(object string) string {
+	s.Helper()
+	return string(s.decode(s.live(object)).GetUID())
 }
 
 func (s *site) wantPresent(objects ...string) {

@@ -127,9 +127,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := func(name string, list []map[string]any) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Needs: []plan.Goal{component.Access}}
 		objects, err := asObjects(in, calicoDataOwner, list)
-		for _, o := range objects {
-			s.Resources = append(s.Resources, o)
-		}
+		s.Resources = component.AsResources(objects)
 		stepErr = errors.Join(stepErr, err)
 		return s
 	}
@@ -139,10 +137,10 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	nodes, others := calicoRollouts(in.Cluster, in.API)
-	all := kubeapi.OnlyObjects(in.API, calicoOwner, objects)
+	all := in.OnlyObjects(calicoOwner, objects)
 	workloads := plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: slices.Clip(all[:len(objects)]), Ensures: component.AsProbes(nodes),
+		Resources: slices.Clip(all[:len(all)-1]), Ensures: component.AsProbes(nodes),
 		Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}
 	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts, so the old key must stay valid
@@ -163,7 +161,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	// Prune last, because Typha must keep running while any node uses it.
 	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep},
-		Resources: all[len(objects):], Ensures: component.AsProbes(others)})
+		Resources: all[len(all)-1:], Ensures: component.AsProbes(others)})
 	for i := 1; i < len(steps); i++ {
 		steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
 	}
@@ -174,7 +172,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 // after the Pods that depend on Calico are replaced, and before Calico's state on the hosts is cleaned up.
 func calicoRemovalSteps(in component.Context) []plan.Step {
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: kubeapi.OnlyObjects(in.API, calicoOwner, nil), Needs: []plan.Goal{component.Access}}
+		Resources: in.OnlyObjects(calicoOwner, nil), Needs: []plan.Goal{component.Access}}
 	var steps []plan.Step
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		k := in.Hosts[h.Name].Kubernetes

@@ -132,7 +132,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
+		Resources: in.OnlyObjects(owner, objects),
 		Ensures:   component.AsProbes(p.workloads(in.Cluster, in.API)),
 		Needs:     []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	})

@@ -115,11 +115,23 @@ func (s *StepChange) OutagesOf(x resource.Escalation) []Outage {
 }
 
 // Planned returns the step without the resources that may restart or prune only if the plan shows a change of them.
+// Those that remain delete only what the plan shows.
 func (s *StepChange) Planned() Step {
 	step := s.Step
 	step.Resources = slices.DeleteFunc(slices.Clone(step.Resources), func(r resource.Resource) bool {
 		return kinds.TraitsOf(r.ID()).Risk.PlannedOnly() && !s.changes(r.ID())
 	})
+	for i, r := range step.Resources {
+		if b, ok := r.(resource.Bounded); ok {
+			var planned []resource.Change
+			for _, c := range s.Changes {
+				if c.Resource == r.ID() {
+					planned = c.Changes
+				}
+			}
+			step.Resources[i] = b.Bound(planned)
+		}
+	}
 	return step
 }
 

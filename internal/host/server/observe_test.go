@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // The steps of one observation share their reads, and the next observation reads again.
@@ -14,17 +15,18 @@ func TestReadsAreSharedWithinOneObservation(t *testing.T) {
 	t.Cleanup(a.Close)
 	h.write(t, "/etc/kubernetes/admin.conf", string(a.Kubeconfig))
 	api, c := kubeapi.API{Servers: []string{a.Address}}, h.session(t)
-	dns, proxy := kubeapi.Objects{API: api, Component: "dns"}, kubeapi.Objects{API: api, Component: "proxy"}
+	dns := objectset.Pruned{Pruner: objectset.Pruner{API: api}, Component: objectset.Component{Name: "dns"}}
+	proxy := objectset.Pruned{Pruner: dns.Pruner, Component: objectset.Component{Name: "proxy"}}
 	if o := observe(t, c, step(dns), step(proxy)); len(o.Resources) != 0 {
 		t.Errorf("observed %v in an empty cluster", o.Resources)
 	}
 	if n := strings.Count(strings.Join(a.Requests(), "\n"), "/configmaps?"); n != 1 {
 		t.Errorf("ConfigMaps were listed %d times, want 1", n)
 	}
-	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: old, labels: " +
-		"{kubewright.dev/component: dns, app.kubernetes.io/managed-by: kubewright}}}")
+	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: kubewright-component-dns, " +
+		`labels: {kubewright.dev/component-record: dns}}, data: {record.json: '{"version": 1}'}}`)
 	o := observe(t, c, step(dns), step(proxy))
 	if len(o.Resources) != 1 || len(dns.Diff(o.Resources[dns.ID().String()])) != 1 {
-		t.Errorf("observed %v, want the orphaned ConfigMap of dns", o.Resources)
+		t.Errorf("observed %v, want the obsolete record of dns", o.Resources)
 	}
 }

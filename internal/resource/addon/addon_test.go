@@ -2,24 +2,24 @@ package addon_test
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/addon"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// ours holds the labels of the component x.
-const ours = "labels: {app.kubernetes.io/managed-by: kubewright, kubewright.dev/component: x}"
+// labelled holds the labels of the component x, and ours also its field manager.
+const (
+	labelled = "labels: {app.kubernetes.io/managed-by: kubewright, kubewright.dev/component: x}"
+	ours     = labelled + ", managedFields: [{manager: kubewright, operation: Apply}]"
+)
 
 func object(t *testing.T, api kubeapi.API, text string) kubeapi.Object {
 	t.Helper()
@@ -38,6 +38,7 @@ func TestClaim(t *testing.T) {
 	for _, c := range []struct{ name, live, blocked string }{
 		{"Kubewright's own", workload("Deployment", "name: traefik, "+ours, "traefik:v3"), ""},
 		{"the user's application", workload("Deployment", "name: web", "traefik/whoami"), ""},
+		{"a copy", workload("Deployment", "name: traefik, "+labelled, "traefik:v3"), "Deployment a/traefik"},
 		{"the same name", workload("Deployment", "name: traefik", "proxy"), "Deployment a/traefik"},
 		{"another name", workload("DaemonSet", "name: edge", "r:5000/my-traefik:v3@sha256:1"), "DaemonSet a/edge"},
 	} {
@@ -137,7 +138,7 @@ func TestDefinition(t *testing.T) {
 		if c.live != "" {
 			a.Put(c.live)
 		}
-		k := addon.Definition{Object: object(t, api, definition(ours, "v1.6.1", "standard", "v1")), Version: "v1"}
+		k := addon.Definition{Object: object(t, api, definition(labelled, "v1.6.1", "standard", "v1")), Version: "v1"}
 		o, err := k.Observe(t.Context(), env)
 		if err != nil || (len(k.Diff(o)) > 0) != c.changes || (o.Warning != "") != c.warns {
 			t.Errorf("%s: got changes %v, warning %q, %v", c.name, k.Diff(o), o.Warning, err)
@@ -182,29 +183,10 @@ func TestNewRandomSecretRestartsItsReaders(t *testing.T) {
 	}
 }
 
-const role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: r}}"
-
-func TestCopiesAreNotDeleted(t *testing.T) {
-	a, env, api := kubeapitest.Start(t)
-	resourcetest.Settled(t, object(t, api, role), env)
-	copies := []kube.Ref{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass", Name: "copy"},
-		{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole", Name: "copy"}}
-	for _, r := range copies {
-		a.Put(fmt.Sprintf("{apiVersion: %s, kind: %s, metadata: {name: copy, %s}}", r.APIVersion, r.Kind, ours))
-	}
-	resourcetest.Settled(t, addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a",
-		Kinds: []metav1.TypeMeta{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass"}}}}}, env)
-	for _, r := range copies {
-		if a.Object(r) == nil {
-			t.Errorf("%s was deleted", r)
-		}
-	}
-}
-
 func TestRemovalReleasesDefinitions(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	r := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition", Name: "d"}
-	objects, err := kubeapi.ObjectsOf(api, addon.DefinitionsComponent("x"),
+	objects, err := kubeapi.ObjectsOf(api, objectset.DefinitionsComponent("x"),
 		"{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: d}}", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -216,10 +198,10 @@ func TestRemovalReleasesDefinitions(t *testing.T) {
 		}
 	}
 	definition := addon.Definition{Object: objects[0]}
-	resourcetest.Settled(t, object(t, api, role), env)
-	resourcetest.Settled(t, definition, env)
-	resourcetest.Settled(t, addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a"}}},
-		env)
+	on, off := objectset.Component{Name: "x", Declared: []kube.Ref{r}}, objectset.Component{Name: "x"}
+	for _, each := range append(on.Around(api, definition), off.Around(api)...) {
+		resourcetest.Settled(t, each, env)
+	}
 	expectOwner("turned off", "")
 	resourcetest.Settled(t, definition, env)
 	expectOwner("turned on again", "x-definitions")
@@ -227,26 +209,4 @@ func TestRemovalReleasesDefinitions(t *testing.T) {
 		"labels: {app.kubernetes.io/managed-by: kubewright, kubewright.dev/manifest: m}}}")
 	resourcetest.Settled(t, definition, env)
 	expectOwner("taken over by a manifest", "")
-}
-
-func TestInterruptedRemovalResumes(t *testing.T) {
-	a, env, api := kubeapitest.Start(t)
-	resourcetest.Settled(t, object(t, api, role), env)
-	resourcetest.Settled(t, object(t, api,
-		"{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: a, name: s}}"), env)
-	k := addon.Removed{API: api, Addons: []addon.Installation{{Component: "x", Namespace: "a"}}}
-	a.SetFailure(func(r *http.Request) *kubetest.Failure {
-		if r.Method == http.MethodDelete && strings.Contains(r.URL.Path, "serviceaccounts") {
-			return &kubetest.Failure{Code: http.StatusForbidden}
-		}
-		return nil
-	})
-	if err := resource.Ensure(t.Context(), env, k); err == nil {
-		t.Fatal("the removal did not fail")
-	}
-	a.SetFailure(nil)
-	resourcetest.Settled(t, k, env)
-	if a.Object(kube.Ref{APIVersion: "v1", Kind: "ServiceAccount", Namespace: "a", Name: "s"}) != nil {
-		t.Error("the second run left the ServiceAccount")
-	}
 }

@@ -71,20 +71,27 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	return o, nil
 }
 
-// foreignObjects names the given objects that belong to the user, and reports whether any belongs to the add-on.
+// foreignObjects names the given objects that belong to the user, and reports whether Kubewright applied any.
+// An object with only the add-on's labels was re-created from a copy. It counts as the add-on's if that is installed.
 func (k Claim) foreignObjects(ctx context.Context, c *kube.Client, refs []kube.Ref) (
 	names []string, installed bool, err error,
 ) {
+	var copies []string
 	for _, r := range refs {
 		switch live, err := find(ctx, c, r); {
 		case err != nil:
 			return nil, false, err
 		case live == nil:
-		case belongsTo(live, k.Component):
+		case !kubeapi.HasLabelsOf(k.Component, live):
+			names = append(names, r.String())
+		case kubeapi.WasAppliedBy(kube.FieldManager, live):
 			installed = true
 		default:
-			names = append(names, r.String())
+			copies = append(copies, r.String())
 		}
+	}
+	if !installed {
+		names = append(names, copies...)
 	}
 	return names, installed, nil
 }
@@ -142,7 +149,7 @@ func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client, namespace s
 		// A DaemonSet has its template in the same field as a Deployment.
 		err := kube.Visit(ctx, c, of, kube.Query{}, func(w *appsv1.Deployment) {
 			for _, container := range w.Spec.Template.Spec.Containers {
-				if strings.HasSuffix(imageBaseName(container.Image), k.Image) && !belongsTo(w, k.Component) {
+				if strings.HasSuffix(imageBaseName(container.Image), k.Image) {
 					names = append(names, kind+" "+kube.NameOf(w))
 					return
 				}
@@ -167,9 +174,3 @@ func (Claim) Diff(resource.Observed) []resource.Change { return nil }
 
 // Apply does nothing.
 func (Claim) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
-
-// belongsTo reports whether Kubewright applied an object for a component.
-func belongsTo(o metav1.Object, component string) bool {
-	labels := o.GetLabels()
-	return labels[kubeapi.ManagedByLabel] == kubeapi.ManagedBy && labels[kubeapi.ComponentLabel] == component
-}

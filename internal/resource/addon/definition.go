@@ -7,10 +7,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -40,8 +38,8 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if live == nil ||
-		(belongsTo(live, want.GetLabels()[kubeapi.ComponentLabel]) || isReleased(live)) && !superseded(want, live) {
+	component := want.GetLabels()[kubeapi.ComponentLabel]
+	if live == nil || (kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live) {
 		return k.Object.Observe(ctx, env)
 	}
 	o := resource.Observed{State: resource.Present}
@@ -54,29 +52,6 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		}
 	}
 	return o, nil
-}
-
-// DefinitionsComponent returns the component label of an add-on's definitions. It differs from that of the add-on's
-// other objects, so that they are never pruned.
-func DefinitionsComponent(component string) string { return component + "-definitions" }
-
-// releaseDefinitions removes the component label from an add-on's definitions, so that a manifest or a chart can take
-// them over.
-func releaseDefinitions(ctx context.Context, c *kube.Client, component string) error {
-	r := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}
-	labeled := kube.Query{Labels: kubeapi.ComponentLabel + "=" + DefinitionsComponent(component)}
-	list, err := c.ListMetadata(ctx, r, labeled)
-	if err != nil {
-		return kubeapi.MarkTransient(fmt.Errorf("listing the CustomResourceDefinitions of %s: %w", component, err))
-	}
-	patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: null}}}`, kubeapi.ComponentLabel)
-	for _, definition := range list {
-		r.Name = definition.GetName()
-		if _, err := c.Patch(ctx, r, types.MergePatchType, patch); err != nil && !kube.IsNotFound(err) {
-			return kubeapi.MarkTransient(fmt.Errorf("removing the label of %s: %w", r, err))
-		}
-	}
-	return nil
 }
 
 // isReleased reports whether a definition was left by an add-on, and no manifest or chart has taken it over.

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -93,7 +94,8 @@ func TestAPITravels(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range []resource.Resource{
-		configMap, kubeapi.Objects{API: api, Component: "dns", Keep: []string{"x"}}, kubeapi.BootstrapToken{API: api},
+		configMap, kubeapi.BootstrapToken{API: api},
+		objectset.Pruned{Pruner: objectset.Pruner{API: api, Planned: map[string]bool{}}},
 		kubenode.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
 			Taints: []kubenode.Taint{{Key: "a", Effect: "NoSchedule"}}},
 		kubenode.Drain{API: api, Node: "m1", Timeout: time.Minute},

@@ -106,7 +106,7 @@ var resourceKinds, resourceTraits = register(
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
 			kubeapi.Object{}, kubeapi.BootstrapToken{},
-			objectset.Entry{}, objectset.Trimmed{},
+			objectset.Entry{}, objectset.Recorded{},
 			addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{},
 			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 			kubenode.Node{}, kubenode.Cordon{}, kubenode.Drain{}, kubenode.BackInService{},
@@ -117,10 +117,8 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskPrune, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			kubeapi.Objects{},
-			objectset.Pruned{},
+			objectset.Pruned{}, objectset.RemovedAddons{}, objectset.Leftovers{},
 			helm.Release{}, helm.Removed{},
-			addon.Removed{},
 		},
 	},
 	group{

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 func object(t *testing.T, api kubeapi.API, text string) kubeapi.Object {
@@ -35,7 +36,9 @@ const aConfigMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, n
 func TestWhereNoAPIAnswers(t *testing.T) {
 	resources := func(api kubeapi.API) []resource.Resource {
 		return []resource.Resource{
-			object(t, api, aConfigMap), kubeapi.Objects{API: api, Component: "dns"}, kubeapi.BootstrapToken{API: api},
+			object(t, api, aConfigMap),
+			objectset.Recorded{API: api}, objectset.Pruned{Pruner: objectset.Pruner{API: api}},
+			kubeapi.BootstrapToken{API: api},
 			kubenode.Node{API: api, Name: "m1"},
 			kubenode.Drain{API: api, Node: "m1"}, kubenode.Cordon{API: api, Node: "m1", Cordoned: true},
 			kubenode.Absent{API: api, Name: "m1"},
@@ -92,9 +95,6 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		}
 		a.Close()
 		for _, r := range resources(api) {
-			if _, all := r.(kubeapi.Objects); all {
-				continue // Objects sends no requests while the cluster is being created
-			}
 			o, err := r.Observe(t.Context(), env)
 			if _, ok := errors.AsType[resource.TransientError](err); !ok {
 				t.Errorf("%s, after the cluster was created: %v, %v", r.ID(), o, err)

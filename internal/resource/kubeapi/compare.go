@@ -83,25 +83,36 @@ type Comparison struct {
 // kube.Client.Kind says that it needs one. If the dry run fails, the result still has Live. The error may quote the
 // object, so show it only through SafeMessage.
 func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string) (Comparison, error) {
+	live, trial, err := tryApply(ctx, c, want, manager, func() (*unstructured.Unstructured, error) {
+		return c.ApplyStrict(ctx, want, manager, true)
+	})
+	if err != nil || trial == live {
+		return Comparison{Live: live}, err
+	}
+	return Comparison{Live: live, Changes: FieldChanges(live, trial)}, nil
+}
+
+// compareAttempts limits the retries for an object that changes during the comparison, as controllers do right after an
+// apply.
+const compareAttempts = 10
+
+// tryApply returns an object before and after an apply. Both are nil if it does not exist. They are the same pointer
+// if no dry run was needed. If the dry run fails, live is still set.
+func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string,
+	dryRun func() (*unstructured.Unstructured, error)) (live, trial *unstructured.Unstructured, err error) {
 	for range compareAttempts {
-		live, err := c.Get(ctx, kube.RefOf(want))
-		switch {
+		switch live, err = c.Get(ctx, kube.RefOf(want)); {
 		case kube.IsNotFound(err):
-			return Comparison{}, nil
-		case err != nil:
-			return Comparison{}, err
-		case AppliedBy(manager, live, want):
-			return Comparison{Live: live}, nil
+			return nil, nil, nil
+		case err != nil || AppliedBy(manager, live, want):
+			return live, live, err
 		}
-		trial, err := c.ApplyStrict(ctx, want, manager, true)
-		if err != nil {
-			return Comparison{Live: live}, err
-		}
-		if live.GetResourceVersion() == trial.GetResourceVersion() { // otherwise it changed between the requests
-			return Comparison{Live: live, Changes: FieldChanges(live, trial)}, nil
+		// A dry run returns the resource version that it started from.
+		if trial, err = dryRun(); err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {
+			return live, trial, err
 		}
 	}
-	return Comparison{}, fmt.Errorf("another client keeps modifying %s", kube.RefOf(want))
+	return nil, nil, fmt.Errorf("another client keeps modifying %s", kube.RefOf(want))
 }
 
 // FieldChanges lists the fields that differ between two versions of a user's object. Secrets are masked, long

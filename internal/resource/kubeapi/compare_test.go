@@ -9,10 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
 func userObject(t *testing.T, kind, fields string) *unstructured.Unstructured {
@@ -55,27 +52,5 @@ func TestFieldChangesAreBounded(t *testing.T) {
 	if len(changes) != 2 || len(changes[0].Lines) != 201 ||
 		strings.Contains(fmt.Sprint(changes, changes[0].Lines), "\x1b") {
 		t.Errorf("changes = %q", changes)
-	}
-}
-
-func TestExtraKindsArePruned(t *testing.T) {
-	a, env, api := kubeapitest.Start(t)
-	extra := []metav1.TypeMeta{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass"},
-		{APIVersion: "a.test/v1", Kind: "Missing"}}
-	const class = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: s}}"
-	objects, err := kubeapi.ObjectsOf(api, "c", class, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, wanted := range [][]kubeapi.Object{objects, nil} {
-		for _, r := range kubeapi.OnlyObjects(api, "c", wanted, extra...) {
-			if err := resource.Ensure(t.Context(), env, r); err != nil {
-				t.Fatal(err)
-			}
-		}
-		live := a.Object(kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass", Name: "s"})
-		if (live != nil) != (wanted != nil) {
-			t.Errorf("with %d objects, the StorageClass is %v", len(wanted), live)
-		}
 	}
 }

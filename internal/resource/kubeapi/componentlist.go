@@ -25,21 +25,32 @@ func listComponents(ctx context.Context, memo *resource.Memo, c *kube.Client, ki
 	})
 }
 
-// listedUnchanged returns the live object if the list that a plan makes for pruning shows that it needs no change.
-// Otherwise it returns nil, and the object must be read. It fails only if the API server does not respond.
-func (k Object) listedUnchanged(ctx context.Context, memo *resource.Memo, c *kube.Client,
-	want *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	r := kube.RefOf(want)
+// ReadComponentObject reads an object of a component. With a memo, it prefers the list that all objects of the kind
+// share. Callers must not modify the result.
+func (a API) ReadComponentObject(ctx context.Context, memo *resource.Memo, c *kube.Client, r kube.Ref) (
+	*unstructured.Unstructured, error,
+) {
+	if live, err := a.findListed(ctx, memo, c, r); live != nil || err != nil {
+		return live, err
+	}
+	return c.Get(ctx, r)
+}
+
+// findListed returns an object from the shared list of its kind, or nil if the object must be read by itself. It fails
+// only if the API server does not respond.
+func (a API) findListed(ctx context.Context, memo *resource.Memo, c *kube.Client, r kube.Ref) (
+	*unstructured.Unstructured, error,
+) {
 	kind, unknown := kube.KindOf(r.APIVersion, r.Kind)
-	if memo == nil || k.API.New || unknown != nil || kind.Made {
+	if memo == nil || a.New || unknown != nil || kind.Made {
 		return nil, nil
 	}
 	all, err := listComponents(ctx, memo, c, kind)
 	if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
-		return nil, k.failed("reading", err)
+		return nil, err
 	}
 	for _, live := range all {
-		if kube.RefOf(&live) == r && live.GetDeletionTimestamp() == nil && alreadyApplied(&live, want) {
+		if kube.RefOf(&live) == r {
 			return &live, nil
 		}
 	}

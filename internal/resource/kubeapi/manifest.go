@@ -8,9 +8,21 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
-
-	"github.com/kubewright/kubewright/internal/resource"
 )
+
+// ComponentLabel names the cluster component to which an object belongs. ManagedByLabel marks the objects that
+// Kubewright applied. A user's copy of an object has them too, so they are no proof of ownership.
+const (
+	ComponentLabel = "kubewright.dev/component"
+	ManagedByLabel = "app.kubernetes.io/managed-by"
+	ManagedBy      = "kubewright"
+)
+
+// HasLabelsOf reports whether an object has both labels of a component.
+func HasLabelsOf(component string, o metav1.Object) bool {
+	labels := o.GetLabels()
+	return labels[ManagedByLabel] == ManagedBy && labels[ComponentLabel] == component
+}
 
 // ObjectsOf parses a manifest with one object per YAML document. It replaces each ${name} with that value as JSON,
 // which is also valid YAML. Null fields are dropped, so that they do not remove values set by other managers. All
@@ -84,24 +96,4 @@ func withoutNulls(value any) any {
 		}
 	}
 	return value
-}
-
-// OnlyObjects returns the resources that make a component consist of exactly these objects: the objects in order,
-// followed by the resource that prunes all others. If the component can have objects whose kinds are not in
-// kube.Kinds, pass these kinds as extra, even while it has no such objects.
-func OnlyObjects(api API, component string, objects []Object, extra ...metav1.TypeMeta) []resource.Resource {
-	var list []resource.Resource
-	for _, o := range objects {
-		list = append(list, o)
-	}
-	return append(list, NewObjects(api, component, objects, extra...))
-}
-
-// NewObjects returns the resource that prunes all objects of a component except the given ones.
-func NewObjects(api API, component string, objects []Object, extra ...metav1.TypeMeta) Objects {
-	k := Objects{API: api, Component: component, ExtraKinds: extra}
-	for _, o := range objects {
-		k.Keep = append(k.Keep, o.ID().Name)
-	}
-	return k
 }

@@ -46,12 +46,6 @@ func TestObjectsOf(t *testing.T) {
 			t.Errorf("%s does not use the given API", o.ID())
 		}
 	}
-	list := OnlyObjects(api, "part", objects)
-	keep, ok := list[len(list)-1].(Objects)
-	if !ok || len(list) != 3 || keep.Component != "part" ||
-		strings.Join(keep.Keep, ", ") != "ServiceAccount b/a, Deployment a" {
-		t.Errorf("the resources are %v", list)
-	}
 }
 
 func TestObjectsOfSaysWhatIsWrong(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 // Object manages a Kubernetes object with forced server-side apply, as the field manager "kubewright". A dry run
 // determines the differences, unless the live object already shows that there are none. Fields that Object does not set
-// are left to other managers. The object is deleted only by its Objects resource, never because another host has taken
+// are left to other managers. The object is deleted only by package objectset, never because another host has taken
 // over applying it.
 type Object struct {
 	API `json:"api"`
@@ -51,10 +51,12 @@ func (k Object) meta() kubeMeta {
 }
 
 // ID is named after the kind, namespace and name: "ConfigMap kube-system/coredns".
-func (k Object) ID() resource.ID {
+func (k Object) ID() resource.ID { return resource.ID{Kind: "object", Name: k.Ref().String()} }
+
+// Ref returns the reference to the object.
+func (k Object) Ref() kube.Ref {
 	m := k.meta()
-	return resource.ID{Kind: "object",
-		Name: kube.Ref{Kind: m.Kind, Namespace: m.Metadata.Namespace, Name: m.Metadata.Name}.String()}
+	return kube.Ref{APIVersion: m.APIVersion, Kind: m.Kind, Namespace: m.Metadata.Namespace, Name: m.Metadata.Name}
 }
 
 // object returns the object to send. It removes the empty status and null creation timestamps that typed API values
@@ -84,71 +86,47 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	switch live, err := k.listedUnchanged(ctx, env.Memo, c, want); {
+	switch live, err := k.findListed(ctx, env.Memo, c, kube.RefOf(want)); {
 	case err != nil:
-		return resource.Observed{}, err
-	case live != nil:
+		return resource.Observed{}, k.failed("reading", err)
+	case live != nil && live.GetDeletionTimestamp() == nil && AppliedBy(kube.FieldManager, live, want):
 		return k.guardPods(ctx, c, resource.Observed{State: resource.Present}, live, live)
 	}
-	for range compareAttempts {
-		o, same, err := k.compare(ctx, c, want, env.Kernel.Now())
-		if err != nil || same {
-			return o, err
-		}
-	}
-	return resource.Observed{}, fmt.Errorf("cannot compare %s: another client keeps modifying it",
-		k.ID().Name)
+	return k.observeChanges(ctx, c, want, env.Kernel.Now())
 }
 
-// compareAttempts limits the retries for an object that changes during the comparison, as controllers do right after an
-// apply.
-const compareAttempts = 10
-
-// compare compares the live object with the result of a dry-run apply. The result same is false if the object changed
-// between the two requests.
-func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
-	o resource.Observed, same bool, err error,
+func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
+	resource.Observed, error,
 ) {
-	live, err := c.Get(ctx, kube.RefOf(want))
-	if kube.IsNotFound(err) {
-		o, err = k.observeAbsent(ctx, c, want)
-		return o, true, err
-	}
-	if err != nil {
-		return resource.Observed{}, false, k.failed("reading", err)
-	}
-	if live.GetDeletionTimestamp() != nil {
-		return observeDeletion(ctx, c, live, now), true, nil
-	}
-	o.State = resource.Present
-	if alreadyApplied(live, want) {
-		o, err = k.guardPods(ctx, c, o, live, live)
-		return o, true, err
-	}
-	trial, err := c.Apply(ctx, want, true)
-	if r := kube.RefusalOf(err); r != nil {
-		return k.refused(ctx, c, o, r), true, nil
-	}
-	if kube.IsInvalid(err) {
-		return resource.Observed{State: resource.Present,
-			Blocked: fmt.Sprintf("%v; to change an immutable field, delete the object with kubectl first",
-				k.failed("dry run of applying", err))}, true, nil
-	}
-	if err != nil {
-		return resource.Observed{}, false, k.failed("dry run of applying", err)
-	}
-	// A dry run returns the resource version that it started from.
-	if live.GetResourceVersion() != trial.GetResourceVersion() {
-		return o, false, nil
+	live, trial, err := tryApply(ctx, c, want, kube.FieldManager, func() (*unstructured.Unstructured, error) {
+		return c.Apply(ctx, want, true)
+	})
+	o := resource.Observed{State: resource.Present}
+	switch refusal := kube.RefusalOf(err); {
+	case live == nil && err != nil:
+		return resource.Observed{}, k.failed("reading", err)
+	case live == nil:
+		return k.observeAbsent(ctx, c, want)
+	case live.GetDeletionTimestamp() != nil:
+		return observeDeletion(ctx, c, live, now), nil
+	case refusal != nil:
+		return k.refused(ctx, c, o, refusal), nil
+	case kube.IsInvalid(err):
+		o.Blocked = fmt.Sprintf("%v; to change an immutable field, delete the object with kubectl first",
+			k.failed("dry run of applying", err))
+		return o, nil
+	case err != nil:
+		return resource.Observed{}, k.failed("dry run of applying", err)
+	case trial == live:
+		return k.guardPods(ctx, c, o, live, live)
 	}
 	changes := objectChanges(live, trial)
 	if o = o.WithDetails(changes); len(changes) > 0 {
 		if o.Blocked, err = conflict(ctx, c, want); err != nil || o.Blocked != "" {
-			return o, true, err
+			return o, err
 		}
 	}
-	o, err = k.guardPods(ctx, c, o, live, trial)
-	return o, true, err
+	return k.guardPods(ctx, c, o, live, trial)
 }
 
 // Diff lists each field that changes. Changes to a Pod template are disruptive because they replace the Pods.

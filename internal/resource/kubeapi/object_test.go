@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -218,41 +217,5 @@ func TestObjectThatIsBeingDeleted(t *testing.T) {
 	if _, ok := errors.AsType[resource.TransientError](err); !ok ||
 		!strings.Contains(err.Error(), "ConfigMap a/b is being deleted") {
 		t.Errorf("Apply = %v, want a transient error", err)
-	}
-}
-
-func TestKubeObjects(t *testing.T) {
-	a, env, api := kubeapitest.Start(t)
-	const labels = "labels: {kubewright.dev/component: dns, app.kubernetes.io/managed-by: kubewright}"
-	for _, o := range []string{
-		"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: keep, " + labels + "}}",
-		"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: old, " + labels + "}}",
-		"{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: old, " + labels + "}}",
-		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: made, " + labels + "}}",
-		"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: owned, ownerReferences: [{controller: true, " +
-			"kind: X, name: x, uid: u, apiVersion: v1}], " + labels + "}}",
-		"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: going, deletionTimestamp: " +
-			"\"2026-01-01T00:00:00Z\", " + labels + "}}",
-		"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: theirs, labels: {kubewright.dev/component: " +
-			"dns}}}",
-		"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: other, labels: {kubewright.dev/component: " +
-			"x, app.kubernetes.io/managed-by: kubewright}}}",
-	} {
-		a.Put(o)
-	}
-	k := kubeapi.Objects{API: api, Component: "dns", Keep: []string{"ConfigMap a/keep"}}
-	o, err := k.Observe(t.Context(), env)
-	want := "ClusterRole old: present → absent (no longer needed)\n" +
-		"ConfigMap a/old: present → absent (no longer needed)"
-	if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != want {
-		t.Fatalf("got\n%s, %v\nwant\n%s", got, err, want)
-	}
-	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
-		t.Fatal(err)
-	}
-	resourcetest.Settled(t, k, env)
-	if a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "old"}) != nil ||
-		a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "theirs"}) == nil {
-		t.Error("the wrong objects were deleted")
 	}
 }

@@ -6,14 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/json"
-
-	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
-// alreadyApplied reports whether the live object shows that applying want would change nothing. This avoids a dry run,
-// which costs the API server and etcd much more than a read. When in doubt, it returns false.
+// WasAppliedBy reports whether a field manager has applied any of an object's fields.
+func WasAppliedBy(manager string, o metav1.Object) bool {
+	return slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		return e.Manager == manager && e.Operation == metav1.ManagedFieldsOperationApply
+	})
+}
+
+// AppliedBy reports whether the live object shows that applying want as a field manager would change nothing. This
+// avoids a dry run, which costs the API server and etcd much more than a read. When in doubt, it returns false.
 //
 // Server-side apply does three things to an object (sigs.k8s.io/structured-merge-diff): it sets each applied value; it
 // removes the fields that the manager applied earlier but no longer applies, as recorded in metadata.managedFields; and
@@ -29,12 +35,6 @@ import (
 // Admission webhooks and policies do not affect the result. If one changed a desired value, that value is not equal.
 // Their other effects on a write are irrelevant while no write is needed, although a dry run would show them as desired
 // changes.
-func alreadyApplied(live, want *unstructured.Unstructured) bool {
-	return AppliedBy(kube.FieldManager, live, want)
-}
-
-// AppliedBy reports whether the live object shows that applying want as a field manager would change nothing. When in
-// doubt, it returns false.
 func AppliedBy(manager string, live, want *unstructured.Unstructured) bool {
 	owned := appliedFields(manager, live, want.GetAPIVersion())
 	if owned == nil {
@@ -78,7 +78,7 @@ func appliedFields(manager string, live *unstructured.Unstructured, apiVersion s
 	return fields
 }
 
-// fieldApplied is alreadyApplied for one field. The keys of owned are "f:NAME" for a map field, "k:KEYS" (the
+// fieldApplied is AppliedBy for one field. The keys of owned are "f:NAME" for a map field, "k:KEYS" (the
 // identifying fields of an item) or "v:VALUE" for a list item, and "." for the field itself. A field that is owned as a
 // whole, or not at all, has no owned children.
 func fieldApplied(owned map[string]any, live, want any) bool {

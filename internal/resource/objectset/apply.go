@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -24,7 +25,8 @@ const (
 	schemaDelay = 3 * time.Second
 )
 
-// Apply records the objects before it applies them, so that those of an interrupted run can be pruned later.
+// Apply records the names of the objects before it applies them, so that those of an interrupted run can be pruned
+// later. It records their UIDs afterwards.
 func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	d := resource.DetailsOf[difference](before)
 	if d.Obstacle != "" {
@@ -34,25 +36,29 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err != nil {
 		return err
 	}
-	stored, err := readRecord(ctx, c, e.Name)
+	stored, err := e.owner().readRecord(ctx, c)
 	if err != nil {
 		return err
 	}
-	final := e.finalRecord(stored)
-	if e.handedOver(stored) {
-		return final.write(ctx, c)
+	a := applier{Entry: e, env: env, client: c, members: e.members(stored, d), index: map[kube.Ref]int{}}
+	for i, m := range a.members {
+		a.index[m.Ref] = i
 	}
-	started := final
-	started.Applied, started.FinishedJobs = false, stored.FinishedJobs
-	if err := started.write(ctx, c); err != nil {
-		return err
+	unfinished := func(why string) record {
+		r := e.finalRecord(stored, a.members)
+		r.Applied, r.Error, r.FinishedJobs = false, kube.OneLineOf(why, maxError), stored.FinishedJobs
+		return r
 	}
-	if err := (applier{e, env, c}).run(ctx, d); err != nil {
-		started.Error = kube.OneLineOf(err.Error(), maxError)
-		_ = started.write(ctx, c) // the reason only adds detail to status
-		return err
+	if !e.handedOver(stored) {
+		if err := e.owner().writeRecord(ctx, c, unfinished("")); err != nil {
+			return err
+		}
+		if err := a.run(ctx, d); err != nil {
+			_ = e.owner().writeRecord(ctx, c, unfinished(err.Error())) // the names are already recorded
+			return err
+		}
 	}
-	return final.write(ctx, c)
+	return e.owner().writeRecord(ctx, c, e.finalRecord(stored, a.members))
 }
 
 // applier applies the pending objects of an entry.
@@ -60,6 +66,9 @@ type applier struct {
 	Entry
 	env    *resource.Env
 	client *kube.Client
+	// members receives the UID of each applied object, at its position in index.
+	members []member
+	index   map[kube.Ref]int
 }
 
 func (a applier) run(ctx context.Context, d difference) error {
@@ -73,6 +82,9 @@ func (a applier) run(ctx context.Context, d difference) error {
 		return err
 	}
 	if err := a.validate(ctx, a.at(d.Redefined)); err != nil {
+		return err
+	}
+	if err := volume.Retain(ctx, a.env, a.client, d.ScaledDown); err != nil {
 		return err
 	}
 	if err := a.applyAll(ctx, pending[definitions:]); err != nil {
@@ -137,7 +149,10 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 		err = errors.New("the cluster has no such node")
 	default:
 		err = webhooks.try(t.Ref, func() error {
-			_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, false)
+			applied, err := a.client.ApplyStrict(ctx, t.want, fieldManager, false)
+			if err == nil {
+				a.members[a.index[o.Ref]].UID = applied.GetUID()
+			}
 			return err
 		})
 	}

@@ -11,10 +11,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/ownership"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 )
 
 // Entry applies the objects of one entry of manifests with forced server-side apply. Fields that the objects do not set
@@ -34,6 +37,8 @@ type Entry struct {
 // ID is named after the entry.
 func (e Entry) ID() resource.ID { return resource.ID{Kind: "manifest", Name: e.Name} }
 
+func (e Entry) owner() owner { return manifestOwner(e.Name) }
+
 // difference holds the details of an Entry's observation.
 type difference struct {
 	Changes []resource.Change `json:"changes,omitempty"`
@@ -41,6 +46,10 @@ type difference struct {
 	// Both hold indexes of Entry.Objects.
 	Pending   []int `json:"pending,omitempty"`
 	Redefined []int `json:"redefined,omitempty"`
+	// UIDs holds the UIDs that differ from the record, by index. That of an object to create or take over is empty.
+	UIDs map[int]types.UID `json:"uids,omitempty"`
+	// ScaledDown lists the volume claims that the changes to StatefulSets delete.
+	ScaledDown []kube.Ref `json:"scaledDown,omitempty"`
 	// Obstacle explains why Apply must not start. It does not block the plan, because earlier steps may remove it.
 	Obstacle string `json:"obstacle,omitempty"`
 }
@@ -66,12 +75,12 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	stored, err := readRecord(ctx, c, e.Name)
+	stored, err := e.owner().readRecord(ctx, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present}
-	if stored.Entry == "" {
+	if !stored.exists() {
 		o.State = resource.Absent
 	}
 	var d difference
@@ -85,14 +94,24 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 			return resource.Observed{}, kubeapi.MarkTransient(err)
 		}
 	}
-	switch text := e.finalRecord(stored).encode(); {
-	case len(text) > maxRecord:
+	claims, err := volume.Find(ctx, c, d.ScaledDown)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if len(claims) > 0 {
+		o.Warning, o.Remedy = "scaling down deletes "+claims.String(), claims.Remedy()
+	}
+	switch final := e.finalRecord(stored, e.members(stored, d)); {
+	case !final.fits():
 		o.Blocked = "its objects have too many names for one ConfigMap of 1 MiB; split it into several entries"
-	case e.CreateOnce && !stored.CreateOnce && stored.Entry != "":
+	case e.CreateOnce && !stored.CreateOnce && stored.exists():
 		d.Changes = append(d.Changes, resource.Change{What: "objects", Old: "managed", New: "handed over",
 			Why: "createOnce is set, so they are no longer changed or deleted"})
-	case len(d.Changes) == 0 && text != stored.encode():
-		d.Changes = []resource.Change{recordChange(e.Name, stored.Applied || stored.Entry == "")}
+	case len(d.Changes) == 0 && final.encode() != stored.encode():
+		d.Changes = []resource.Change{e.owner().recordChange()}
+		if stored.exists() && !stored.Applied {
+			d.Changes[0].Why = "the last apply did not finish"
+		}
 	}
 	return o.WithDetails(d), nil
 }
@@ -111,23 +130,23 @@ func creation(r kube.Ref, why string) resource.Change {
 	return resource.Change{What: describe(r), Old: "absent", New: "present", Why: why, Action: resource.Create}
 }
 
-// recordChange describes an update of an entry's record that changes no object.
-func recordChange(entry string, applied bool) resource.Change {
-	c := resource.Change{What: "record of manifest " + entry, Old: "outdated", New: "up to date"}
-	if !applied {
-		c.Why = "the last apply did not finish"
+// members returns the entry's objects with their observed UIDs.
+func (e Entry) members(stored record, d difference) []member {
+	members := stored.lookUp(refsOf(e.Objects))
+	for i, uid := range d.UIDs {
+		members[i].UID = uid
 	}
-	return c
+	return members
 }
 
 // handedOver reports whether the entry must no longer touch any object.
 func (e Entry) handedOver(stored record) bool { return e.CreateOnce && stored.Applied }
 
 // finalRecord returns the record after a successful apply. It keeps the objects that are still to be pruned.
-func (e Entry) finalRecord(stored record) record {
-	r := record{Entry: e.Name, Applied: true, CreateOnce: e.CreateOnce}
+func (e Entry) finalRecord(stored record, members []member) record {
+	r := record{Version: recordVersion, Applied: true, CreateOnce: e.CreateOnce}
 	if !e.CreateOnce {
-		r.Objects = union(stored.Objects, refsOf(e.Objects))
+		r.Members = stored.with(members).Members
 		for _, o := range e.expiringJobs() {
 			r.FinishedJobs = append(r.FinishedJobs, o.digest())
 		}
@@ -182,7 +201,7 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 		return t, refusal(err.Error())
 	}
 	t.want = want
-	if isRecord(o.Ref) {
+	if ownership.IsReserved(o.Ref) {
 		return t, refusal("its name is reserved for Kubewright; rename it")
 	}
 	if _, labelled := want.GetLabels()[kubeapi.ComponentLabel]; labelled {
@@ -206,9 +225,9 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	if adopts(t.live) || wasAdopted(t.live) {
 		setMetadata(want, "annotations", AdoptedAnnotation, "true")
 	}
-	owner, err := foreignOwner(ctx, c, t.live)
-	if owner != "" {
-		return t, refusal("it belongs to " + owner + "; remove it from the manifest, or rename it")
+	other, err := e.owner().otherOwner(ctx, c, t.live)
+	if other != "" {
+		return t, refusal("it belongs to " + other + "; remove it from the manifest, or rename it")
 	}
 	return t, err
 }

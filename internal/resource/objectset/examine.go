@@ -11,10 +11,12 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 )
 
 // maxLines is the number of lines of text differences that are shown for one entry.
@@ -33,13 +35,17 @@ type examination struct {
 	redefined map[schema.GroupKind]bool
 }
 
-// verdict is the result for one object. The zero verdict means that it is up to date.
+// verdict is the result for one object. It has no changes if the object is up to date.
 type verdict struct {
 	changes []resource.Change
 	// problem explains why the object is invalid.
 	problem string
 	// lacksNamespace is set if the object's namespace does not exist.
 	lacksNamespace bool
+	// uid is the UID to record.
+	uid types.UID
+	// scaledDown lists the volume claims that the changes delete.
+	scaledDown []kube.Ref
 }
 
 // run returns the difference, and the reason if the entry is blocked.
@@ -48,11 +54,11 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 	if blocked = x.duplicates(clusterScoped); blocked != "" || err != nil {
 		return d, blocked, err
 	}
-	verdicts := make([]verdict, len(x.Objects))
+	verdicts, members := make([]verdict, len(x.Objects)), x.stored.lookUp(refsOf(x.Objects))
 	examine := func(definitions bool) error {
 		return concurrently(len(x.Objects), func(i int) (err error) {
 			if isDefinition(x.Objects[i].Ref) == definitions {
-				verdicts[i], err = x.examine(ctx, x.Objects[i])
+				verdicts[i], err = x.examine(ctx, x.Objects[i], members[i])
 			}
 			return err
 		})
@@ -69,21 +75,25 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 	if err := examine(false); err != nil {
 		return d, "", err
 	}
-	d, blocked = x.conclude(verdicts)
+	d, blocked = x.conclude(verdicts, members)
 	return d, blocked, nil
 }
 
 // conclude combines the verdicts of all objects.
-func (x *examination) conclude(verdicts []verdict) (d difference, blocked string) {
+func (x *examination) conclude(verdicts []verdict, recorded []member) (d difference, blocked string) {
 	var problems []string
 	refs, lines := refsOf(x.Objects), 0
+	d.UIDs = map[int]types.UID{}
 	for i, v := range verdicts {
+		if v.uid != recorded[i].UID {
+			d.UIDs[i] = v.uid
+		}
 		o := x.Objects[i]
 		problems = append(problems, v.problem)
 		if len(v.changes) == 0 {
 			continue
 		}
-		d.Pending = append(d.Pending, i)
+		d.Pending, d.ScaledDown = append(d.Pending, i), append(d.ScaledDown, v.scaledDown...)
 		if x.redefined[groupKind(o.Ref)] {
 			d.Redefined = append(d.Redefined, i)
 		}
@@ -132,10 +142,23 @@ func definedKind(crd Object) schema.GroupKind {
 	return schema.GroupKind{Group: d.Spec.Group, Kind: d.Spec.Names.Kind}
 }
 
-// examine compares one object. If that fails for a reason that the entry itself may remove, such as a webhook that is
-// down or an outdated definition, the object counts as changed.
-func (x *examination) examine(ctx context.Context, o Object) (verdict, error) {
-	t, err := x.prepare(ctx, x.client, o)
+// examine compares one object, and determines the UID to record.
+func (x *examination) examine(ctx context.Context, o Object, recorded member) (verdict, error) {
+	t, unprepared := x.prepare(ctx, x.client, o)
+	v, err := x.compare(ctx, t, unprepared)
+	v.uid = recorded.UID // it stays if the object is unreadable or an expired Job
+	if unprepared == nil && (t.live != nil || len(v.changes) > 0) {
+		v.uid = x.owner().uidToRecord(recorded, t.live)
+	}
+	if err == nil && t.live != nil && len(v.changes) > 0 {
+		v.scaledDown, err = volume.ScaledDown(ctx, x.client, t.want)
+	}
+	return v, err
+}
+
+// compare compares an object, given the results of prepare. If that fails for a reason that the entry itself may
+// remove, such as a webhook that is down or an outdated definition, the object counts as changed.
+func (x *examination) compare(ctx context.Context, t target, err error) (verdict, error) {
 	var v verdict
 	switch {
 	case kube.IsUnserved(err):
@@ -150,7 +173,7 @@ func (x *examination) examine(ctx context.Context, o Object) (verdict, error) {
 	switch {
 	case err == nil || isDisconnected(err):
 		return v, err
-	case refused || isInvalid(err) && !x.redefined[groupKind(o.Ref)]:
+	case refused || isInvalid(err) && !x.redefined[groupKind(t.Ref)]:
 		return verdict{problem: t.explain(err)}, nil
 	case len(v.changes) > 0:
 		return v, nil

@@ -16,10 +16,12 @@ type Listing []string
 const nameHashSize = 12
 
 // ListingOf returns the set of the given objects.
-func ListingOf(objects []Object) Listing {
+func ListingOf(objects []Object) Listing { return listingOf(refsOf(objects)) }
+
+func listingOf(refs []kube.Ref) Listing {
 	var l Listing
-	for _, o := range objects {
-		l = append(l, hashOf(o.Ref))
+	for _, r := range refs {
+		l = append(l, hashOf(r))
 	}
 	return l
 }

@@ -1,6 +1,9 @@
-// Package manifest applies the entries of manifests in the cluster file. Entry applies an entry's objects and lists
-// them in a record in the cluster. Pruned deletes the recorded objects that the cluster file no longer lists, and
-// Trimmed then removes them from the record. Ready and Report check an entry's workloads.
+// Package objectset compares, applies, awaits and prunes sets of API objects. Each set has an owner, which is a
+// component or an entry of manifests, and a record in the cluster with the names and UIDs of its objects. Only a record
+// proves ownership, and only Pruner deletes.
+//
+// A manifest consists of Entry, the probe Ready, and Leftovers. A component consists of Recorded, a kubeapi.Object for
+// each object, and Pruned.
 package objectset
 
 import (
@@ -87,6 +90,8 @@ func describe(r kube.Ref) string { return kube.OneLine(r.String()) }
 const (
 	namespaceKind  = "Namespace"
 	crdKind        = "CustomResourceDefinition.apiextensions.k8s.io"
+	daemonSetKind  = "DaemonSet.apps"
+	apiServiceKind = "APIService.apiregistration.k8s.io"
 	jobKind        = "Job.batch"
 	mutatingKind   = "MutatingWebhookConfiguration.admissionregistration.k8s.io"
 	validatingKind = "ValidatingWebhookConfiguration.admissionregistration.k8s.io"
@@ -101,8 +106,8 @@ var kindOrder = []string{
 	"ServiceAccount", "Secret", "ConfigMap", "PersistentVolume", "PersistentVolumeClaim",
 	"ClusterRole.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io",
 	"Role.rbac.authorization.k8s.io", "RoleBinding.rbac.authorization.k8s.io",
-	"Service", "DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", jobKind, "CronJob.batch",
-	"APIService.apiregistration.k8s.io", mutatingKind, validatingKind,
+	"Service", daemonSetKind, "Deployment.apps", "StatefulSet.apps", jobKind, "CronJob.batch",
+	apiServiceKind, mutatingKind, validatingKind,
 }
 
 // rank returns the position of an object's kind in kindOrder, or the length of that list.

@@ -3,14 +3,15 @@ package objectset
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/ownership"
 )
 
 const (
@@ -23,9 +24,63 @@ const (
 	fieldManager = "kubewright-manifests"
 )
 
-// foreignOwner names the Kubewright component or the installed Helm release that owns an object, or returns "".
-func foreignOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstructured) (string, error) {
-	if component := live.GetLabels()[kubeapi.ComponentLabel]; component != "" {
+// owner identifies a component or an entry of manifests, and its record.
+type owner struct {
+	Store ownership.Store `json:"store"`
+	Name  string          `json:"name"`
+}
+
+func manifestOwner(entry string) owner { return owner{ownership.Manifests, entry} }
+
+func (o owner) String() string { return string(o.Store) + " " + o.Name }
+
+func (o owner) isComponent() bool { return o.Store == ownership.Components }
+
+func (o owner) label() string {
+	if o.isComponent() {
+		return kubeapi.ComponentLabel
+	}
+	return Label
+}
+
+func (o owner) fieldManager() string {
+	if o.isComponent() {
+		return kube.FieldManager
+	}
+	return fieldManager
+}
+
+// DefinitionsComponent returns the component label of an add-on's CustomResourceDefinitions.
+func DefinitionsComponent(component string) string { return component + "-definitions" }
+
+// labels reports whether an object has the owner's labels. They prove nothing, but removing them gives an object up.
+func (o owner) labels(live *unstructured.Unstructured) bool {
+	if o.isComponent() {
+		return kubeapi.HasLabelsOf(o.Name, live) || kubeapi.HasLabelsOf(DefinitionsComponent(o.Name), live)
+	}
+	return live.GetLabels()[Label] == o.Name
+}
+
+// owns reports whether the live object with a member's name is the one that the owner applied. Until the UID is
+// recorded, the field manager takes its place: an object that a user creates has the user's.
+func (o owner) owns(m member, live *unstructured.Unstructured) bool {
+	if m.UID == "" {
+		return o.labels(live) && kubeapi.WasAppliedBy(o.fieldManager(), live)
+	}
+	return o.labels(live) && live.GetUID() == m.UID
+}
+
+// uidToRecord returns the UID of a declared object. It returns "" if live is nil, or if the owner has not applied it.
+func (o owner) uidToRecord(m member, live *unstructured.Unstructured) types.UID {
+	if live != nil && (o.owns(m, live) || o.owns(member{Ref: m.Ref}, live)) {
+		return live.GetUID()
+	}
+	return ""
+}
+
+// otherOwner names the Kubewright component or the installed Helm release that claims an object, or returns "".
+func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstructured) (string, error) {
+	if component := live.GetLabels()[kubeapi.ComponentLabel]; component != "" && !o.isComponent() {
 		return "Kubewright's component " + kube.OneLine(component), nil
 	}
 	annotations := live.GetAnnotations()
@@ -46,15 +101,10 @@ func foreignOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstru
 	return "the Helm release " + namespace + "/" + release, nil
 }
 
-// isRecord reports whether an object has a name that is reserved for records.
-func isRecord(r kube.Ref) bool {
-	return kindName(r) == "ConfigMap" && r.Namespace == metav1.NamespaceSystem &&
-		strings.HasPrefix(r.Name, recordPrefix)
-}
-
-// adopts reports whether an entry that applies a live object takes it over from outside Kubewright's manifests.
+// adopts reports whether an entry that applies a live object takes it over from outside Kubewright's manifests. A
+// user's copy has the label, but not the field manager.
 func adopts(live *unstructured.Unstructured) bool {
-	return live != nil && live.GetLabels()[Label] == ""
+	return live != nil && (live.GetLabels()[Label] == "" || !kubeapi.WasAppliedBy(fieldManager, live))
 }
 
 func wasAdopted(live *unstructured.Unstructured) bool {
@@ -77,7 +127,7 @@ func holdsData(r kube.Ref) bool {
 	return isDefinition(r) || kindName(r) == "PersistentVolumeClaim" || kindName(r) == "PersistentVolume"
 }
 
-// keepReason returns the reason why an object that an entry no longer lists must not be deleted, or "".
+// keepReason returns the reason why an object that is no longer declared must not be deleted, or "".
 func keepReason(live *unstructured.Unstructured) string {
 	r, controller := kube.RefOf(live), metav1.GetControllerOfNoCopy(live)
 	switch kind := kindName(r); {

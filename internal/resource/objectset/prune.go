@@ -1,11 +1,11 @@
 package objectset
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -13,112 +13,162 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Pruned deletes the leftovers that still have their entry's label, that no entry lists, and that are safe to delete.
-type Pruned struct {
-	Leftovers `json:"leftovers"`
-	// Wait limits the wait for finalizers and webhooks.
-	Wait time.Duration `json:"wait"`
+// Pruner deletes the recorded objects that the cluster file no longer declares, and updates their records. The
+// resources that embed it differ only in the records that they observe.
+type Pruner struct {
+	kubeapi.API `json:"api"`
+	// Wait limits the wait for finalizers and webhooks. The default is one minute.
+	Wait time.Duration `json:"wait,omitempty"`
+	// Planned, if not nil, names the only objects that may be deleted. Others stay in their records for the next plan.
+	Planned map[string]bool `json:"planned,omitzero"`
 }
 
-// ID is named after the entry.
-func (p Pruned) ID() resource.ID { return resource.ID{Kind: "obsolete-objects", Name: p.name()} }
-
-// Observe records the deletions as a list of changes.
-func (p Pruned) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	records, err := p.observe(ctx, env)
-	var changes []resource.Change
-	for _, o := range obsolete(records) {
-		changes = append(changes, resource.Change{What: describe(kube.RefOf(o.live)), Old: "present", New: "deleted",
-			Why: "manifest " + o.entry + " no longer lists it", Disturbs: true, Action: resource.Delete})
-		if p.Entry == "" {
-			changes[len(changes)-1].Why = "manifest " + o.entry + " is no longer in the cluster file"
-			changes[len(changes)-1].Removes = []resource.Subject{{Kind: resource.SubjectManifest, Name: o.entry}}
+// deletionsIn returns the value of Pruner.Planned for the changes of a plan.
+func deletionsIn(planned []resource.Change) map[string]bool {
+	names := map[string]bool{}
+	for _, c := range planned {
+		if c.Action == resource.Delete {
+			names[c.What] = true
 		}
 	}
-	return resource.Observed{State: resource.Present}.WithDetails(changes), err
+	return names
 }
 
-// Diff lists each object to delete.
-func (p Pruned) Diff(o resource.Observed) []resource.Change {
-	return resource.DetailsOf[[]resource.Change](o)
+// work holds the details of a Pruner's observation. Apply does this and nothing else.
+type work struct {
+	Changes []resource.Change `json:"changes,omitempty"`
+	Delete  []leftover        `json:"delete,omitempty"`
+	Release []leftover        `json:"release,omitempty"`
+	Write   []ownedRecord     `json:"write,omitempty"`
 }
 
-// obsolete returns the objects to delete, in the reverse of the order in which they are applied.
-func obsolete(records []sortedRecord) []recordedObject {
-	var objects []recordedObject
-	for _, r := range records {
-		for _, o := range r.fates {
-			if o.fate == deleted {
-				objects = append(objects, o)
+// leftover is an object that its owner no longer declares, with its live apiVersion, namespace and UID.
+type leftover struct {
+	Owner  owner  `json:"owner"`
+	Member member `json:"member"`
+}
+
+type ownedRecord struct {
+	Owner  owner  `json:"owner"`
+	Record record `json:"record"`
+}
+
+func refsOfLeftovers(objects []leftover) []kube.Ref {
+	refs := make([]kube.Ref, len(objects))
+	for i, o := range objects {
+		refs[i] = o.Member.Ref
+	}
+	return refs
+}
+
+// observe decides the fate of each recorded object, and finds the volume claims that the deletions affect.
+func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resource.Observed, error) {
+	var w work
+	var warnings []string
+	for _, s := range sets {
+		members, deletions := s.current.Members, len(w.Delete)
+		decisions := make([]decision, len(members))
+		err := concurrently(len(members), func(i int) (err error) {
+			if decisions[i], err = s.decide(ctx, c, members[i]); err != nil {
+				return s.owner.readError(members[i].Ref, err)
 			}
+			if d := &decisions[i]; d.fate == deleted && p.Planned != nil && !p.Planned[describe(kube.RefOf(d.live))] {
+				d.fate = retained
+			}
+			return nil
+		})
+		if err != nil {
+			return resource.Observed{}, err
+		}
+		if w.add(s, decisions); len(w.Delete) > deletions && s.warning != "" {
+			warnings = append(warnings, s.warning)
 		}
 	}
-	slices.SortStableFunc(objects, func(a, b recordedObject) int {
-		return cmp.Compare(rank(kube.RefOf(a.live)), rank(kube.RefOf(b.live)))
-	})
-	slices.Reverse(objects)
-	return objects
+	claims, err := findClaims(ctx, c, refsOfLeftovers(w.Delete))
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	return resource.Observed{State: resource.Present, Remedy: claims.remedy(),
+		Warning: strings.Join(append(warnings, claims.warnings()...), ". ")}.WithDetails(w), nil
 }
 
-// Apply deletes the objects and waits until they are gone. Each attempt reads them again, and deletes an object only in
-// the version that proved its ownership.
-func (p Pruned) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+// readError bounds the text of a failed request. A manifest's object may belong to a broken API, so only a lost
+// connection is worth the engine's retries for it.
+func (o owner) readError(r kube.Ref, err error) error {
+	err = fmt.Errorf("reading %s of %s: %w", describe(r), o, err)
+	if isDisconnected(err) || o.isComponent() {
+		return kubeapi.MarkTransient(err)
+	}
+	return errors.New(kube.OneLine(err.Error()))
+}
+
+// add adds the work for a set, given the decision for each of its current members.
+func (w *work) add(s set, decisions []decision) {
+	final, shown := s.current, len(w.Changes)
+	final.Members = nil
+	for i, d := range decisions {
+		if d.fate == retained {
+			final.Members = append(final.Members, s.current.Members[i])
+		}
+		if d.fate == retained || d.fate == forgotten {
+			continue
+		}
+		o := leftover{s.owner, member{kube.RefOf(d.live), d.live.GetUID()}}
+		change := resource.Change{What: describe(o.Member.Ref), Old: "managed", New: "left behind", Why: d.why}
+		switch d.fate {
+		case deleted:
+			w.Delete, change = append(w.Delete, o), s.deletion(o.Member.Ref)
+		case released:
+			w.Release = append(w.Release, o)
+		}
+		w.Changes = append(w.Changes, change)
+	}
+	change := s.owner.recordChange()
+	if s.removed && len(final.Members) == 0 {
+		final, change.Old, change.New = record{}, "present", "absent"
+	}
+	if final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members) {
+		return
+	}
+	if w.Write = append(w.Write, ownedRecord{s.owner, final}); len(w.Changes) == shown {
+		w.Changes = append(w.Changes, change)
+	}
+}
+
+// deletion describes the deletion of one of the set's objects.
+func (s set) deletion(r kube.Ref) resource.Change {
+	c := resource.Change{What: describe(r), Old: "present", New: "deleted", Why: s.why, Disturbs: true,
+		Action: resource.Delete}
+	subject := resource.Subject{Kind: resource.SubjectManifest, Name: s.owner.Name}
+	if s.owner.isComponent() {
+		c.New, c.Disturbs, subject.Kind = "absent", false, resource.SubjectAddon
+	}
+	if s.removed {
+		c.Removes = []resource.Subject{subject}
+	}
+	return c
+}
+
+// Diff lists each object that is deleted or left behind, and each record that changes for another reason.
+func (Pruner) Diff(o resource.Observed) []resource.Change { return resource.DetailsOf[work](o).Changes }
+
+// Apply does the observed work. It writes the records last, so that the next run resumes an interrupted one.
+func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	c, err := p.Open(ctx, env)
 	if err != nil {
 		return err
 	}
-	// Requests use the outer context, so that the time limit never cuts off an attempt.
-	why, err := resource.Poll(ctx, env, retryInterval, p.Wait, func(context.Context) (string, error) {
-		records, err := p.sort(ctx, c)
-		if err != nil {
-			return "", err
-		}
-		return deleteNext(ctx, c, obsolete(records), env.Kernel.Now())
+	if before.State == resource.Absent {
+		return errNotObserved()
+	}
+	w := resource.DetailsOf[work](before)
+	if err := p.deleteAll(ctx, env, c, w.Delete); err != nil {
+		return err
+	}
+	if err := concurrently(len(w.Release), func(i int) error { return release(ctx, c, w.Release[i]) }); err != nil {
+		return err
+	}
+	return concurrently(len(w.Write), func(i int) error {
+		return w.Write[i].Owner.writeRecord(ctx, c, w.Write[i].Record)
 	})
-	if why != "" {
-		return fmt.Errorf("%s (waited for %s)", why, p.Wait)
-	}
-	return err
-}
-
-// deleteNext starts deletions, and returns what remains to wait for. Workloads stay until the custom resources are
-// gone, because they may be the controllers that remove the finalizers.
-func deleteNext(ctx context.Context, c *kube.Client, objects []recordedObject, now time.Time) (string, error) {
-	if len(objects) == 0 {
-		return "", nil
-	}
-	custom := func(r kube.Ref) bool { return rank(r) == len(kindOrder) }
-	var refs []kube.Ref
-	for _, o := range objects {
-		if r := kube.RefOf(o.live); custom(r) == custom(kube.RefOf(objects[0].live)) {
-			refs = append(refs, r)
-		}
-	}
-	var webhooks deadWebhooks
-	reasons := make([]string, len(refs))
-	err := kindByKind(refs, func(i int) error {
-		if objects[i].live.GetDeletionTimestamp() != nil {
-			return nil
-		}
-		err := webhooks.try(refs[i], func() error { return c.DeleteUnchanged(ctx, objects[i].live) })
-		if err == nil || kube.IsConflict(err) {
-			return nil
-		}
-		if isDisconnected(err) {
-			return kubeapi.MarkTransient(err)
-		}
-		reasons[i] = "deleting " + describe(refs[i]) + ": " + kubeapi.SafeMessage(err, objects[i].live)
-		if isInvalid(err) {
-			return errors.New(reasons[i])
-		}
-		return nil
-	})
-	if why := summarize(reasons); why != "" || err != nil {
-		return why, err
-	}
-	why := describe(refs[0]) + " is being deleted"
-	if objects[0].live.GetDeletionTimestamp() != nil {
-		why = c.Explain(ctx, why, now, refs[0])
-	}
-	return why, nil
 }

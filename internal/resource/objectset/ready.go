@@ -96,16 +96,16 @@ func stateOf(ctx context.Context, env *resource.Env, c *kube.Client, entry strin
 	state := func(p application.Phase, why string) application.State {
 		return application.State{Name: entry, Phase: p, Why: kube.OneLineOf(why, maxError)}
 	}
-	stored, err := readRecord(ctx, c, entry)
+	stored, err := manifestOwner(entry).readRecord(ctx, c)
 	switch {
 	case err != nil:
 		return state(application.Unknown, err.Error())
-	case stored.Entry == "":
+	case !stored.exists():
 		return state(application.NotApplied, "")
 	case !stored.Applied:
 		return state(application.Failed, cmp.Or(stored.Error, "the last apply is still running or was interrupted"))
 	}
-	ready, err := workload.CheckReady(ctx, env, c, stored.Objects)
+	ready, err := workload.CheckReady(ctx, env, c, stored.refs())
 	switch {
 	case err != nil:
 		return state(application.Unknown, err.Error())

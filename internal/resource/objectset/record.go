@@ -3,151 +3,140 @@ package objectset
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
-	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// The record of an entry is the ConfigMap recordPrefix+NAME in kube-system. It has the label recordLabel, and holds a
-// storedRecord under recordKey.
 const (
-	recordPrefix  = "kubewright-manifest-"
-	recordLabel   = "kubewright.dev/manifest-record"
-	recordKey     = "record.json"
 	recordVersion = 1
 	// maxRecord is the size limit of a record in bytes. A ConfigMap holds 1 MiB, and the rest is left for Error.
 	maxRecord = 1_000_000
 	// maxError is the number of characters in Error.
 	maxError = 2000
+	// uidSize is the length of the UIDs that API servers assign.
+	uidSize = 36
 )
 
-// record describes what was applied for an entry.
+// record lists the objects of an owner. Its zero value stands for a record that does not exist.
 type record struct {
-	// Entry is the entry's name. It is empty if the cluster has no record.
-	Entry string `json:"-"`
-	// Applied is false from the start of an apply until it has succeeded. Error is the reason if the apply failed.
-	Applied bool   `json:"applied"`
-	Error   string `json:"error,omitempty"`
-	// CreateOnce marks an entry that is handed over once it is applied. Its record lists no objects.
-	CreateOnce bool `json:"createOnce,omitempty"`
-	// FinishedJobs holds the digests of the Jobs with a TTL that have completed.
-	FinishedJobs []string `json:"finishedJobs,omitempty"`
-	// Objects lists each object that the entry may have created, as in Object.Ref.
-	Objects []kube.Ref `json:"-"`
-}
-
-// storedRecord is the stored format of a record.
-type storedRecord struct {
 	Version int `json:"version"`
-	record
-	// Rows holds the apiVersion, kind, namespace and name of each object.
-	Rows [][4]string `json:"objects,omitempty"`
+	// Applied is false from the start of a manifest's apply until it has succeeded. Error is the reason if it failed.
+	Applied bool   `json:"applied,omitempty"`
+	Error   string `json:"error,omitempty"`
+	// CreateOnce marks a manifest that is handed over once it is applied. Its record lists no objects.
+	CreateOnce bool `json:"createOnce,omitempty"`
+	// FinishedJobs holds the digests of a manifest's Jobs with a TTL that have completed.
+	FinishedJobs []string `json:"finishedJobs,omitempty"`
+	// Members lists each object that the owner may have created.
+	Members []member `json:"objects,omitempty"`
 }
 
-func recordRef(entry string) kube.Ref {
-	return kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: metav1.NamespaceSystem, Name: recordPrefix + entry}
+// member is an object in a record.
+type member struct {
+	// Ref may have a namespace although its kind is cluster-scoped, as in Object.
+	kube.Ref
+	// UID is empty from just before an object is created until its UID is recorded. Earlier releases recorded no UIDs.
+	UID types.UID
 }
+
+// MarshalJSON encodes a member as a row, to fit more of them in a ConfigMap. Earlier releases ignore the last column.
+func (m member) MarshalJSON() ([]byte, error) {
+	return json.Marshal([5]string{m.APIVersion, m.Kind, m.Namespace, m.Name, string(m.UID)})
+}
+
+// UnmarshalJSON decodes a row with or without a UID.
+func (m *member) UnmarshalJSON(text []byte) error {
+	var row [5]string
+	err := json.Unmarshal(text, &row)
+	*m = member{kube.Ref{APIVersion: row[0], Kind: row[1], Namespace: row[2], Name: row[3]}, types.UID(row[4])}
+	return err
+}
+
+func (r record) exists() bool { return r.Version > 0 }
 
 func (r record) encode() string {
-	stored := storedRecord{Version: recordVersion, record: r}
-	for _, o := range r.Objects {
-		stored.Rows = append(stored.Rows, [4]string{o.APIVersion, o.Kind, o.Namespace, o.Name})
-	}
-	text, _ := json.Marshal(stored) // it holds only strings, numbers and booleans
+	text, _ := json.Marshal(r) // it holds only strings, numbers and booleans
 	return string(text)
 }
 
-func decodeRecord(entry, text string) (record, error) {
-	var stored storedRecord
-	err := json.Unmarshal([]byte(text), &stored)
-	if stored.Version > recordVersion {
-		return record{}, fmt.Errorf("%s has format version %d, which this version of Kubewright cannot read; update "+
-			"Kubewright", recordRef(entry), stored.Version)
+// fits reports whether a ConfigMap can hold the record once all UIDs are known.
+func (r record) fits() bool {
+	size := len(r.encode())
+	for _, m := range r.Members {
+		size += max(0, uidSize-len(m.UID))
 	}
-	r := stored.record
-	r.Entry = entry
-	for _, row := range stored.Rows {
-		r.Objects = append(r.Objects, kube.Ref{APIVersion: row[0], Kind: row[1], Namespace: row[2], Name: row[3]})
+	return size <= maxRecord
+}
+
+func (r record) refs() []kube.Ref {
+	refs := make([]kube.Ref, len(r.Members))
+	for i, m := range r.Members {
+		refs[i] = m.Ref
 	}
-	invalid := func(o kube.Ref) bool { return !addressable(o) }
-	if err != nil || stored.Version < 1 || slices.ContainsFunc(r.Objects, invalid) {
-		return record{}, fmt.Errorf("the record of manifest %s is corrupt. Delete it, which deletes no objects: "+
-			"kubectl --namespace kube-system delete configmap %s", entry, recordRef(entry).Name)
+	return refs
+}
+
+// lookUp returns a member for each object, with its UID if the record has one.
+func (r record) lookUp(refs []kube.Ref) []member {
+	uids := map[identity]types.UID{}
+	for _, m := range r.Members {
+		uids[identityOf(m.Ref)] = m.UID
+	}
+	members := make([]member, len(refs))
+	for i, ref := range refs {
+		members[i] = member{ref, uids[identityOf(ref)]}
+	}
+	return members
+}
+
+// with returns a copy of the record in which the given members are replaced or appended.
+func (r record) with(members []member) record {
+	all, index := slices.Concat(r.Members, members), map[identity]int{}
+	r.Version, r.Members = recordVersion, nil
+	for _, m := range all {
+		if i, known := index[identityOf(m.Ref)]; known {
+			r.Members[i] = m
+			continue
+		}
+		index[identityOf(m.Ref)] = len(r.Members)
+		r.Members = append(r.Members, m)
+	}
+	return r
+}
+
+func (o owner) decodeRecord(text string) (record, error) {
+	var r record
+	if err := o.Store.Decode(o.Name, text, recordVersion, &r); err != nil {
+		return record{}, err
+	}
+	if slices.ContainsFunc(r.Members, func(m member) bool { return !addressable(m.Ref) }) {
+		return record{}, o.Store.Corrupt(o.Name)
 	}
 	return r, nil
 }
 
-// readRecord returns an entry's record, or the zero record if there is none.
-func readRecord(ctx context.Context, c *kube.Client, entry string) (record, error) {
-	m, err := c.ConfigMap(ctx, metav1.NamespaceSystem, recordRef(entry).Name)
-	if kube.IsNotFound(err) {
-		return record{}, nil
+// readRecord returns the owner's record, or the zero record if there is none.
+func (o owner) readRecord(ctx context.Context, c *kube.Client) (record, error) {
+	text, found, err := o.Store.Read(ctx, c, o.Name)
+	if !found {
+		return record{}, err
 	}
-	if err != nil {
-		return record{}, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", recordRef(entry), err))
-	}
-	return decodeRecord(entry, m.Data[recordKey])
+	return o.decodeRecord(text)
 }
 
-// readOtherRecords returns the records of all entries except the given ones, with one request.
-func readOtherRecords(ctx context.Context, c *kube.Client, except []string) ([]record, error) {
-	var maps []*corev1.ConfigMap
-	all := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: metav1.NamespaceSystem}
-	err := kube.Visit(ctx, c, all, kube.Query{Labels: recordLabel},
-		func(m *corev1.ConfigMap) { maps = append(maps, m) })
-	if err != nil {
-		return nil, kubeapi.MarkTransient(fmt.Errorf("listing the records of manifests: %w", err))
+// writeRecord stores a record. The zero record deletes it.
+func (o owner) writeRecord(ctx context.Context, c *kube.Client, r record) error {
+	if !r.exists() {
+		return o.Store.Delete(ctx, c, o.Name)
 	}
-	var records []record
-	for _, m := range maps {
-		entry, named := strings.CutPrefix(m.Name, recordPrefix)
-		// A copy under another name is not a record.
-		if !named || m.Labels[recordLabel] != entry || slices.Contains(except, entry) {
-			continue
-		}
-		r, err := decodeRecord(entry, m.Data[recordKey])
-		if err != nil {
-			return nil, err
-		}
-		records = append(records, r)
-	}
-	return records, nil
+	return o.Store.Write(ctx, c, o.Name, r)
 }
 
-func (r record) write(ctx context.Context, c *kube.Client) error {
-	ref := recordRef(r.Entry)
-	_, err := c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": ref.APIVersion, "kind": ref.Kind,
-		"metadata": map[string]any{"namespace": ref.Namespace, "name": ref.Name, "labels": map[string]any{
-			recordLabel: r.Entry, kubeapi.ManagedByLabel: kubeapi.ManagedBy,
-		}},
-		"data": map[string]any{recordKey: r.encode()},
-	}}, false)
-	if err != nil {
-		return kubeapi.MarkTransient(fmt.Errorf("writing %s: %w", ref, err))
-	}
-	return nil
-}
-
-// union returns the recorded objects followed by the listed ones that are new. A listed apiVersion replaces the
-// recorded one.
-func union(recorded, listed []kube.Ref) []kube.Ref {
-	var all []kube.Ref
-	index := map[identity]int{}
-	for _, r := range slices.Concat(recorded, listed) {
-		if i, known := index[identityOf(r)]; known {
-			all[i] = r
-			continue
-		}
-		index[identityOf(r)] = len(all)
-		all = append(all, r)
-	}
-	return all
+// recordChange describes an update of the owner's record that changes no object.
+func (o owner) recordChange() resource.Change {
+	return resource.Change{What: "record of " + o.String(), Old: "outdated", New: "up to date"}
 }

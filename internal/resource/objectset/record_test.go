@@ -14,12 +14,13 @@ import (
 func FuzzRecord(f *testing.F) {
 	f.Add(`{"version":1,"applied":true,"finishedJobs":["1"],"objects":[["v1","Secret","a","b"]]}`)
 	f.Add(`{"version":1,"objects":[["v1","Secret","a",".."]]}`)
+	f.Add(`{"version":1,"objects":[["v1","Secret","a","b","uid"],null]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		r, err := decodeRecord("e", text)
+		r, err := manifestOwner("e").decodeRecord(text)
 		if err != nil {
 			return
 		}
-		if again, err := decodeRecord("e", r.encode()); err != nil || again.encode() != r.encode() {
+		if again, err := manifestOwner("e").decodeRecord(r.encode()); err != nil || again.encode() != r.encode() {
 			t.Errorf("%s was decoded as %+v, %v", r.encode(), again, err)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -137,8 +138,11 @@ func (s Store) Decode(name, text string, maxVersion int, into any) error {
 	return nil
 }
 
+// ErrCorrupt is wrapped by the errors of Corrupt.
+var ErrCorrupt = errors.New("corrupt")
+
 // Corrupt returns the error for a record with invalid content.
 func (s Store) Corrupt(name string) error {
-	return fmt.Errorf("the record of %s %s is corrupt. Delete it, which deletes no objects: "+
-		"kubectl --namespace kube-system delete configmap %s", s, name, s.Ref(name).Name)
+	return fmt.Errorf("the record of %s %s is %w. Delete it, which deletes no objects: "+
+		"kubectl --namespace kube-system delete configmap %s", s, name, ErrCorrupt, s.Ref(name).Name)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -126,7 +127,8 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
 	current, served := set.GetAnnotations()["deprecated.daemonset.template.generation"], 0
 	for _, pod := range pods {
-		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil {
+		// The selector also matches the Pods of a user's copy of the DaemonSet.
+		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
 			continue
 		}
 		if pod.Labels["pod-template-generation"] != current && len(due) < atOnce {

@@ -297,7 +297,7 @@ func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[st
 	if there != nil {
 		o = is.DeepCopy().Object
 	} else {
-		o = map[string]any{}
+		o = map[string]any{"metadata": map[string]any{"uid": fmt.Sprint("uid-", a.version)}}
 	}
 	if r.Header.Get("Content-Type") == applyPatch {
 		setOwner(o, u.Object, r.URL.Query().Get("fieldManager"))
@@ -317,7 +317,8 @@ const applyPatch = "application/apply-patch+yaml"
 func setOwner(o, applied map[string]any, manager string) {
 	named := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
 	// These fields have no owner.
-	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"}} {
+	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"},
+		{"metadata", "uid"}} {
 		unstructured.RemoveNestedField(named, path...)
 	}
 	if m, _ := named["metadata"].(map[string]any); len(m) == 0 {

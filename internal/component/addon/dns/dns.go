@@ -34,7 +34,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}, Provides: []plan.Goal{component.Networked}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
 	image, found := in.Bundle.Image("coredns")
@@ -55,7 +55,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
+	step.Resources = in.OnlyObjects(owner, objects)
 	drains := slices.ContainsFunc(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return transition.Drains(in, h) })
 	for _, r := range rollouts(in.Cluster, in.API) {
 		r.DuringDrains = drains

@@ -28,7 +28,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}}
 	if in.Cluster.Addons.MetricsServer.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
 	image, found := in.Bundle.Image("metrics-server")
@@ -56,7 +56,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
+	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	if !in.Running {
 		// A scrape fails until kubelets have serving certificates, and metrics-server tries again only after 15 s.

@@ -5,20 +5,22 @@ package addons
 import (
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // Addon describes an optional add-on.
 type Addon struct {
-	addon.Installation
+	// Component is the value of kubeapi.ComponentLabel on the objects.
+	Component string
+	Namespace string
+	// Warning describes what stops working without the add-on.
+	Warning string
 	// Name is the name of the component and of its step.
 	Name string
 	// Field is the add-on's field in the cluster file.
@@ -31,35 +33,29 @@ type Addon struct {
 // LocalStorage describes local-path-provisioner.
 func LocalStorage() Addon {
 	return Addon{Name: "local storage", Field: "addons.localStorage",
-		Images:  []string{"rancher/local-path-provisioner", "library/busybox"},
-		Enabled: func(a v1alpha1.Addons) bool { return a.LocalStorage.Enabled },
-		Installation: addon.Installation{Component: "local-storage", Namespace: "local-path-storage",
-			Kinds: []metav1.TypeMeta{{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass"}},
-			Warning: "local-path-provisioner will be removed because addons.localStorage is off: new claims of " +
-				"class local-path will stay Pending; existing volumes keep working and keep their data"}}
+		Images:    []string{"rancher/local-path-provisioner", "library/busybox"},
+		Enabled:   func(a v1alpha1.Addons) bool { return a.LocalStorage.Enabled },
+		Component: "local-storage", Namespace: "local-path-storage",
+		Warning: "local-path-provisioner will be removed because addons.localStorage is off: new claims of " +
+			"class local-path will stay Pending; existing volumes keep working and keep their data"}
 }
 
 // MetalLB describes MetalLB.
 func MetalLB() Addon {
 	return Addon{Name: "MetalLB", Field: "addons.loadBalancer", Images: []string{"speaker", "controller"},
-		Enabled: func(a v1alpha1.Addons) bool { return a.LoadBalancer.Enabled() },
-		Installation: addon.Installation{Component: "metallb", Namespace: "metallb-system",
-			Kinds: []metav1.TypeMeta{{APIVersion: "metallb.io/v1beta1", Kind: "IPAddressPool"},
-				{APIVersion: "metallb.io/v1beta1", Kind: "L2Advertisement"}},
-			Warning: "MetalLB will be removed because addons.loadBalancer has no addresses: LoadBalancer Services " +
-				"will be unreachable from outside the cluster"}}
+		Enabled:   func(a v1alpha1.Addons) bool { return a.LoadBalancer.Enabled() },
+		Component: "metallb", Namespace: "metallb-system",
+		Warning: "MetalLB will be removed because addons.loadBalancer has no addresses: LoadBalancer Services " +
+			"will be unreachable from outside the cluster"}
 }
 
 // Traefik describes Traefik.
 func Traefik() Addon {
 	return Addon{Name: "Traefik", Field: "addons.ingress", Images: []string{"library/traefik"},
-		Enabled: func(a v1alpha1.Addons) bool { return a.Ingress.Enabled },
-		Installation: addon.Installation{Component: "traefik", Namespace: "traefik",
-			Kinds: []metav1.TypeMeta{{APIVersion: "networking.k8s.io/v1", Kind: "IngressClass"},
-				{APIVersion: "gateway.networking.k8s.io/v1", Kind: "GatewayClass"},
-				{APIVersion: "gateway.networking.k8s.io/v1", Kind: "Gateway"}},
-			Warning: "Traefik will be removed because addons.ingress is off: its Ingresses, Gateways and routes " +
-				"will no longer be served"}}
+		Enabled:   func(a v1alpha1.Addons) bool { return a.Ingress.Enabled },
+		Component: "traefik", Namespace: "traefik",
+		Warning: "Traefik will be removed because addons.ingress is off: its Ingresses, Gateways and routes " +
+			"will no longer be served"}
 }
 
 func all() []Addon { return []Addon{LocalStorage(), MetalLB(), Traefik()} }
@@ -87,20 +83,22 @@ func (a Addon) lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 // RemovalStep is the name of the step that removes add-ons.
 const RemovalStep = "removed add-ons"
 
-// RemovalComponent returns the component that removes the add-ons that are turned off. They share one step, so that a
-// cluster without them pays for one request.
+// RemovalComponent returns the component that removes the add-ons that are turned off. They share one step.
 func RemovalComponent() component.Component {
 	return component.Component{Name: "removal of add-ons", Steps: removalSteps}
 }
 
 func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
-	removed := addon.Removed{API: in.API}
+	removed := objectset.RemovedAddons{Pruner: objectset.Pruner{API: in.API}}
 	for _, a := range all() {
 		if !a.Enabled(in.Cluster.Addons) {
-			removed.Addons = append(removed.Addons, a.Installation)
+			set := in.ObjectSet(a.Component, nil)
+			set.Warning = a.Warning
+			removed.Addons = append(removed.Addons, set)
 		}
 	}
-	if len(removed.Addons) == 0 {
+	// A restore shows no plan that could announce the deletions.
+	if len(removed.Addons) == 0 || in.Restore != nil || in.Restored != nil {
 		return nil, nil
 	}
 	// Applications wait for the removal, because one of them may replace an add-on.

@@ -1,13 +1,11 @@
 package addons
 
 import (
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -16,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/addon"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -49,7 +48,7 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 		return nil, findings
 	}
 	c := content(in)
-	resources, err := a.resources(in.API, c)
+	resources, err := a.resources(in, c)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
@@ -60,8 +59,8 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 }
 
 // resources returns the check for other installations, the objects in order, and the resource that prunes all others.
-// ClusterRoles come first, as addon.Removed requires.
-func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error) {
+func (a Addon) resources(in component.Context, c Content) ([]resource.Resource, error) {
+	api := in.API
 	upstream, err := a.upstreamObjects(api, c.Upstream)
 	if err != nil {
 		return nil, err
@@ -70,22 +69,18 @@ func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error
 	if err != nil {
 		return nil, err
 	}
-	var roles, namespaces, others []resource.Resource
+	var namespaces, others []resource.Resource
 	var refs []kube.Ref
-	for _, o := range slices.Concat(upstream, own) {
-		var meta metav1.PartialObjectMetadata
-		if err := json.Unmarshal(o.Object, &meta); err != nil {
-			return nil, fmt.Errorf("reading the manifest of %s: %w", a.Name, err)
-		}
-		switch meta.Kind {
+	objects := slices.Concat(upstream, own)
+	for _, o := range objects {
+		r := o.Ref()
+		switch r.Kind {
 		case "Namespace": // it may exist already, with the user's objects
 			namespaces = append(namespaces, o)
 			continue
 		case definitionKind:
-			others = append(others, addon.Definition{Object: o, Version: c.Versions[meta.Name]})
+			others = append(others, addon.Definition{Object: o, Version: c.Versions[r.Name]})
 			continue
-		case "ClusterRole":
-			roles = append(roles, o)
 		case "Secret":
 			others = append(others, addon.RandomSecret{Object: o, Key: c.SecretKey, DaemonSet: c.SecretReader})
 		case "StorageClass":
@@ -97,13 +92,12 @@ func (a Addon) resources(api kubeapi.API, c Content) ([]resource.Resource, error
 		default:
 			others = append(others, o)
 		}
-		refs = append(refs, kube.Ref{APIVersion: meta.APIVersion, Kind: meta.Kind, Namespace: meta.Namespace,
-			Name: meta.Name})
+		refs = append(refs, r)
 	}
 	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
 		Image: path.Base(a.Images[0]), Objects: refs, Conflicts: c.Conflicts, Controllers: c.Controllers}
-	return slices.Concat([]resource.Resource{claim}, roles, namespaces, others, c.After,
-		[]resource.Resource{a.Pruner(api, refs)}), nil
+	set := in.ObjectSet(a.Component, objects).Around(api, slices.Concat(namespaces, others, c.After)...)
+	return append([]resource.Resource{claim}, set...), nil
 }
 
 const definitionKind = "CustomResourceDefinition"
@@ -122,7 +116,7 @@ func (a Addon) upstreamObjects(api kubeapi.API, text string) ([]kubeapi.Object, 
 		}
 		owner := a.Component
 		if object["kind"] == definitionKind {
-			owner = addon.DefinitionsComponent(owner)
+			owner = objectset.DefinitionsComponent(owner)
 		}
 		metadata["labels"] = map[string]string{kubeapi.ManagedByLabel: kubeapi.ManagedBy, kubeapi.ComponentLabel: owner}
 		o, err := kubeapi.NewObject(api, object)

@@ -1,0 +1,114 @@
+package objectset
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
+)
+
+// affectedClaims holds the volume claims that the garbage collector would delete with their owners.
+type affectedClaims struct {
+	// kept claims stay. The others belong to a single Pod, are already being deleted, or may have unrelated owners.
+	kept, others volume.Claims
+	// live holds the objects of the kept claims.
+	live []*unstructured.Unstructured
+}
+
+func findClaims(ctx context.Context, c *kube.Client, deleted []kube.Ref) (affectedClaims, error) {
+	var a affectedClaims
+	claims, err := volume.Find(ctx, c, deleted)
+	for _, claim := range claims {
+		live, err := c.Get(ctx, claim.Ref())
+		switch {
+		case kube.IsNotFound(err):
+		case err != nil:
+			return a, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", claim.Ref(), err))
+		case claim.Uncertain || live.GetDeletionTimestamp() != nil || isEphemeral(live):
+			a.others = append(a.others, claim)
+		default:
+			a.kept, a.live = append(a.kept, claim), append(a.live, live)
+		}
+	}
+	return a, err
+}
+
+// isEphemeral reports whether a claim lives only as long as its Pod. Keeping it would block the next Pod of that name.
+func isEphemeral(claim *unstructured.Unstructured) bool {
+	controller := metav1.GetControllerOfNoCopy(claim)
+	return controller != nil && controller.Kind == "Pod" && strings.HasPrefix(claim.GetName(), controller.Name+"-")
+}
+
+func (a affectedClaims) warnings() (list []string) {
+	if len(a.kept) > 0 {
+		list = append(list, "these claims are kept although their owners are deleted: "+a.kept.String())
+	}
+	if len(a.others) > 0 {
+		list = append(list, "this deletes "+a.others.String())
+	}
+	return list
+}
+
+func (a affectedClaims) remedy() string {
+	var lines []string
+	if len(a.kept) > 0 {
+		lines = append(lines, "To use the data again, restore the owners. To erase it instead:")
+	}
+	for _, c := range a.kept[:min(len(a.kept), kubeapi.MaxNames)] {
+		lines = append(lines, "  kubectl --namespace "+c.Namespace+" delete pvc "+c.Name)
+		if c.Volume != "" {
+			lines = append(lines, "  "+c.DeleteCommand())
+		}
+	}
+	return strings.TrimSpace(strings.Join(append(lines, a.others.Remedy()), "\n"))
+}
+
+// protectClaims keeps the claims of objects that are about to be deleted. It also retains their volumes, because an
+// operator's finalizer can delete a claim explicitly.
+func protectClaims(ctx context.Context, env *resource.Env, c *kube.Client, deleted []kube.Ref) error {
+	a, err := findClaims(ctx, c, deleted)
+	if err != nil || len(a.kept)+len(a.others) == 0 {
+		return err
+	}
+	if err := volume.Retain(ctx, env, c, deleted); err != nil {
+		return err
+	}
+	return concurrently(len(a.live), func(i int) error {
+		if err := addNamespaceAsOwner(ctx, c, a.live[i]); err != nil {
+			return kubeapi.MarkTransient(fmt.Errorf("the owner of %s was not deleted, because the claim could not "+
+				"be protected: %w", a.kept[i].Ref(), err))
+		}
+		return nil
+	})
+}
+
+// addNamespaceAsOwner protects an object from the garbage collector, which deletes it only when all of its owners are
+// gone. Removing the other owner references would not be safe, because their controllers restore them.
+func addNamespaceAsOwner(ctx context.Context, c *kube.Client, live *unstructured.Unstructured) error {
+	r := kube.NamespaceRef(live.GetNamespace())
+	namespace, err := c.Get(ctx, r)
+	if err != nil {
+		return err
+	}
+	owners := live.GetOwnerReferences()
+	added := metav1.OwnerReference{APIVersion: r.APIVersion, Kind: r.Kind, Name: r.Name, UID: namespace.GetUID()}
+	if slices.Contains(owners, added) {
+		return nil
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
+		"resourceVersion": live.GetResourceVersion(), "ownerReferences": append(owners, added)}})
+	if err == nil {
+		_, err = c.Patch(ctx, kube.RefOf(live), types.MergePatchType, patch)
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+package objectset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// wave is a group of kinds whose objects are deleted together. It starts when those of the previous wave are gone.
+type wave int
+
+const (
+	// customResources, and all other kinds that are not in kindOrder, may need workloads to remove their finalizers.
+	customResources wave = iota
+	// apiExtensions are webhooks and aggregated APIs, which would fail requests without their workloads.
+	apiExtensions
+	workloads
+	// prerequisites are the Services, permissions and configuration of the workloads.
+	prerequisites
+)
+
+func waveOf(r kube.Ref) wave {
+	switch position := rank(r); {
+	case position == len(kindOrder):
+		return customResources
+	case position >= slices.Index(kindOrder, apiServiceKind):
+		return apiExtensions
+	case position >= slices.Index(kindOrder, daemonSetKind):
+		return workloads
+	}
+	return prerequisites
+}
+
+// deleteAll protects the objects' volume claims, deletes the objects, and waits until they are gone.
+func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client, objects []leftover) error {
+	var waves [prerequisites + 1][]leftover
+	for _, o := range slices.Backward(objects) {
+		w := waveOf(o.Member.Ref)
+		waves[w] = append(waves[w], o)
+	}
+	limit := cmp.Or(p.Wait, time.Minute)
+	for _, remaining := range waves {
+		// Claims are protected for each wave, because workloads can create more while an earlier wave waits.
+		if err := protectClaims(ctx, env, c, refsOfLeftovers(remaining)); err != nil {
+			return err
+		}
+		var failure error
+		// Requests use the outer context, so that the time limit never cuts off an attempt.
+		why, err := resource.Poll(ctx, env, retryInterval, limit, func(context.Context) (why string, _ error) {
+			remaining, why, failure = deleteWave(ctx, c, remaining, env.Kernel.Now())
+			return why, failure
+		})
+		if err = cmp.Or(failure, err); err != nil {
+			return err
+		}
+		if why != "" {
+			return fmt.Errorf("%s (waited for %s)", why, limit)
+		}
+	}
+	return nil
+}
+
+// deleteWave starts deletions, and returns the objects that remain and the reason.
+func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now time.Time) (
+	remaining []leftover, why string, err error,
+) {
+	var webhooks deadWebhooks
+	gone, rejections := make([]bool, len(objects)), make([]string, len(objects))
+	attempt := func(i int) (err error) {
+		gone[i], rejections[i], err = deleteOne(ctx, c, objects[i], &webhooks)
+		return err
+	}
+	// A webhook may refuse to delete a custom resource that a later one refers to.
+	if refs := refsOfLeftovers(objects); len(refs) > 0 && waveOf(refs[0]) == customResources {
+		err = kindByKind(refs, attempt)
+	} else {
+		err = concurrently(len(objects), attempt)
+	}
+	for i, o := range objects {
+		if !gone[i] {
+			remaining = append(remaining, o)
+		}
+	}
+	if why = summarize(rejections); why == "" && err == nil && len(remaining) > 0 {
+		first := remaining[0].Member.Ref
+		why = c.Explain(ctx, describe(first)+" is being deleted", now, first)
+	}
+	return remaining, why, err
+}
+
+// deleteOne reads an object again, and deletes it only in the version that proved its ownership. It reports whether
+// nothing remains to delete, and returns a rejection that may end.
+func deleteOne(ctx context.Context, c *kube.Client, o leftover, webhooks *deadWebhooks) (
+	gone bool, rejection string, err error,
+) {
+	r := o.Member.Ref
+	d, err := o.Owner.decideUndeclared(ctx, c, o.Member)
+	if d.fate == deleted && d.live.GetDeletionTimestamp() == nil {
+		err = webhooks.try(r, func() error { return c.DeleteUnchanged(ctx, d.live) })
+		if isDisconnected(err) {
+			return false, "", kubeapi.MarkTransient(err)
+		}
+		if err != nil {
+			if rejection = "deleting " + describe(r) + ": " + kubeapi.SafeMessage(err, d.live); isInvalid(err) {
+				return false, "", errors.New(rejection)
+			}
+			return false, rejection, nil
+		}
+		d, err = o.Owner.decideUndeclared(ctx, c, o.Member)
+	}
+	if err != nil {
+		return false, "", o.Owner.readError(r, err)
+	}
+	return d.fate != deleted, "", nil
+}
+
+// release removes the marks of an object that is left behind, so that another owner can take it over. A component's
+// Namespace also loses its exemption from Pod Security. The UID in the request is a precondition.
+func release(ctx context.Context, c *kube.Client, o leftover) error {
+	r := o.Member.Ref
+	bare := &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind,
+		"metadata": map[string]any{"name": r.Name, "uid": string(o.Member.UID)}}}
+	var err error
+	if o.Owner.isComponent() && kindName(r) == namespaceKind {
+		_, err = c.Apply(ctx, bare, false)
+	}
+	if err == nil {
+		_, err = c.Patch(ctx, r, types.MergePatchType, fmt.Appendf(nil,
+			`{"metadata":{"uid":%q,"labels":{%q:null},"annotations":{%q:null}}}`,
+			o.Member.UID, o.Owner.label(), AdoptedAnnotation))
+	}
+	switch {
+	case err == nil || kube.IsNotFound(err):
+		return nil
+	case isDisconnected(err):
+		return kubeapi.MarkTransient(err)
+	}
+	// The live object tells which secrets to hide.
+	live, _ := c.Get(ctx, r)
+	if live == nil {
+		return fmt.Errorf("removing the label %s from %s failed; apply again", o.Owner.label(), describe(r))
+	}
+	return fmt.Errorf("removing the label %s from %s: %s", o.Owner.label(), describe(r), kubeapi.SafeMessage(err, live))
+}
