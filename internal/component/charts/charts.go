@@ -26,8 +26,12 @@ const part = "helm"
 // cannot be applied gets a finding, and its release is left alone.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	runner := helm.Runner{API: in.API, Host: in.Executor, Program: helm.ProgramPath}
+	if earlier := in.Stored.Inherited; earlier != nil {
+		runner.Inherited = entries(earlier.Charts)
+	}
 	program, bundled := bundledProgram(in)
-	removed := helm.Removed{Runner: runner, Keep: map[string]string{}}
+	removed := helm.Removed{Runner: runner, Keep: map[string]string{},
+		Unreadable: unreadable(in.Cluster.Applications)}
 	for _, c := range in.Cluster.Charts {
 		removed.Keep[c.Name] = ""
 	}
@@ -63,6 +67,21 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep,
 		Resources: []resource.Resource{removed}, Needs: []plan.Goal{component.Access, component.Networked},
 		Replaces: []resource.ID{program.ID()}}), findings
+}
+
+// unreadable names the charts and manifests that could not be read or fetched.
+func unreadable(all application.Set) (names []string) {
+	for _, c := range all.Charts {
+		if c.Err != nil || c.Archive == nil {
+			names = append(names, "chart "+c.Name)
+		}
+	}
+	for _, m := range all.Manifests {
+		if m.Err != nil {
+			names = append(names, "manifest "+m.Name)
+		}
+	}
+	return names
 }
 
 func stepID(in component.Context, name string) plan.StepID {

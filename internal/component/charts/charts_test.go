@@ -112,3 +112,25 @@ func TestUsersHelmIsLeftAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalKnowsUnreadableEntries(t *testing.T) {
+	in := input(t, file+"manifests: [{name: fine, path: a}, {name: typo, path: b}]")
+	all := in.Cluster.Applications
+	all.Charts[1].Err, all.Manifests[0].Err, all.Manifests[1].Err = errors.New("bad"), nil, errors.New("bad")
+	steps, _ := Steps(in)
+	if got := steps[0].Resources[0].(helm.Removed).Unreadable; fmt.Sprint(got) != "[chart web manifest typo]" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestReleasesAreInheritedFromTheStoredFileOnly(t *testing.T) {
+	in := input(t, file)
+	in.Stored.Inherited = input(t, hosts+"charts: [{name: old, chart: ./old}]").Cluster.Cluster
+	steps, _ := Steps(in)
+	for _, got := range [][]helm.Entry{steps[0].Resources[0].(helm.Removed).Inherited,
+		steps[2].Resources[0].(helm.Release).Inherited} {
+		if !slices.Equal(got, []helm.Entry{{Name: "old", Namespace: "default"}}) {
+			t.Errorf("got %v", got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package charts
 
 import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -17,9 +18,12 @@ func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
 	if len(c.Charts) == 0 {
 		return nil
 	}
-	report := helm.Report{API: api}
-	for _, chart := range c.Charts {
-		report.Entries = append(report.Entries, helm.Entry{Name: chart.Name, Namespace: chart.Namespace})
+	return []resource.Report{helm.Report{API: api, Entries: entries(c.Charts)}}
+}
+
+func entries(charts []v1alpha1.Chart) (all []helm.Entry) {
+	for _, chart := range charts {
+		all = append(all, helm.Entry{Name: chart.Name, Namespace: chart.Namespace})
 	}
-	return []resource.Report{report}
+	return all
 }

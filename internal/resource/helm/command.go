@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +33,8 @@ type Runner struct {
 	Host string `json:"host"`
 	// Program is the path of helm.
 	Program string `json:"program"`
+	// Inherited lists the releases that Kubewright may have installed before it kept records.
+	Inherited []Entry `json:"inherited,omitempty"`
 }
 
 // hostID returns the value of hostLabel. A host's name may be too long for a label.
@@ -57,29 +58,34 @@ func (r Runner) installed(env *resource.Env) bool {
 
 // command is one invocation of helm.
 type command struct {
-	verb, namespace, release string
-	flags                    []string
+	verb    string
+	release *releaseState
+	flags   []string
 	// archive and values are nil if the verb takes no chart.
 	archive, values []byte
 	limit           time.Duration
 	redactor        redactor
+	// prepare is set if the command creates a revision; see guard.
+	prepare func(context.Context, storedRelease) error
 }
 
-// run runs helm against the client's API server, and returns its standard output. Nothing is written to disk: the chart
+// run runs helm behind a guard, and returns its standard output. Nothing is written to disk: the chart
 // and the kubeconfig are files in memory, and the values go to standard input.
 func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd command) (string, error) {
-	credentials, err := resource.ReadFile(env, r.KubeconfigPath())
+	g := &guard{client: c, release: cmd.release, prepare: cmd.prepare}
+	credentials, stop, err := c.Proxy(ctx, g.wrap)
 	if err != nil {
-		return "", fmt.Errorf("cannot read the kubeconfig for helm: %w", err)
+		return "", err
 	}
+	defer stop()
 	kubeconfig, release, err := memoryFile(credentials)
 	if err != nil {
 		return "", err
 	}
 	defer release()
 	// The program timeout enforces the limit even if the agent is killed. Other hosts rely on that deadline.
-	args := []string{"-s", "KILL", strconv.Itoa(int(cmd.limit.Seconds())), r.Program, cmd.verb, cmd.release,
-		"--namespace=" + cmd.namespace, "--kubeconfig=" + kubeconfig, "--kube-apiserver=https://" + c.Server}
+	args := []string{"-s", "KILL", strconv.Itoa(int(cmd.limit.Seconds())), r.Program, cmd.verb, cmd.release.Name,
+		"--namespace=" + cmd.release.Namespace, "--kubeconfig=" + kubeconfig}
 	if cmd.archive != nil {
 		archive, release, err := memoryFile(cmd.archive)
 		if err != nil {
@@ -88,15 +94,17 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 		defer release()
 		args = append(args, archive, "--values=-")
 	}
-	server, _, _ := net.SplitHostPort(c.Server)
 	// With a home directory that cannot exist, helm loads none of root's plugins and writes no caches.
 	const home = "/proc/no-home"
 	o, err := env.Exec.Run(ctx, resource.Command{Name: "timeout", Args: append(args, cmd.flags...),
 		Stdin: bytes.NewReader(cmd.values),
 		Env: []string{"HOME=" + home, "XDG_CACHE_HOME=" + home, "XDG_CONFIG_HOME=" + home, "XDG_DATA_HOME=" + home,
-			"HELM_DRIVER=secret", "HELM_DEBUG=false", "NO_PROXY=" + server}})
+			"HELM_DRIVER=secret", "HELM_DEBUG=false", "HELM_KUBEAPISERVER="}})
 	if err != nil {
 		return "", fmt.Errorf("running helm: %w", err)
+	}
+	if err := g.rejection(); err != nil && o.Code != 0 {
+		return "", err
 	}
 	return o.Stdout, cmd.failure(o)
 }
@@ -181,26 +189,25 @@ func (r Runner) busyUntil(latest revision) time.Time {
 // maxWait limits the wait for an earlier helm.
 const maxWait = time.Hour
 
-// awaitIdle waits until none of Kubewright's helm processes can be working on a release, and returns its history.
-func (r Runner) awaitIdle(ctx context.Context, env *resource.Env, c *kube.Client, namespace, name string) (
-	h history, err error,
-) {
+// awaitIdle waits until none of Kubewright's helm processes can be working on a release, and returns its state.
+func (r Runner) awaitIdle(ctx context.Context, env *resource.Env, c *kube.Client, e Entry) (*releaseState, error) {
+	var s *releaseState
 	why, err := resource.Poll(ctx, env, time.Second, maxWait, func(ctx context.Context) (string, error) {
-		if running, err := r.runsHere(env, namespace, name); running || err != nil {
-			return "waiting for the helm of an earlier run to finish with release " + name, err
+		if running, err := r.runsHere(env, e.Namespace, e.Name); running || err != nil {
+			return "waiting for the helm of an earlier run to finish with release " + e.Name, err
 		}
 		var err error
-		if h, err = readHistory(ctx, c, namespace, name); err != nil {
+		if s, err = r.readState(ctx, c, e); err != nil {
 			return "", err
 		}
-		if until := r.busyUntil(h.latest()); env.Kernel.Now().Before(until) {
+		if until := r.busyUntil(s.history.latest()); env.Kernel.Now().Before(until) {
 			return fmt.Sprintf("waiting until %s at most, because helm may still be working on release %s on another "+
-				"host", until.UTC().Format("15:04:05 MST"), name), nil
+				"host", until.UTC().Format("15:04:05 MST"), e.Name), nil
 		}
 		return "", nil
 	})
 	if why != "" {
 		return nil, errors.New("timed out " + why)
 	}
-	return h, err
+	return s, err
 }

@@ -2,8 +2,12 @@ package helm
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // action is the next operation on a release. The first two are also helm's commands.
@@ -27,12 +31,12 @@ type decision struct {
 //
 // A release that was never deployed is installed again over its existing objects, because an upgrade would skip the
 // install hooks.
-func decide(h history, digest string) decision {
-	latest := h.latest()
+func decide(release *releaseState, digest string) decision {
+	h, latest := release.history, release.history.latest()
 	if len(h) == 0 {
 		return decision{action: install}
 	}
-	if why := refusal(latest); why != "" {
+	if why := release.refusal(); why != "" {
 		return decision{refuse, why}
 	}
 	d := decision{action: install}
@@ -48,6 +52,8 @@ func decide(h history, digest string) decision {
 		d.why = "the last attempt failed"
 	case latest.manual():
 		d.why = fmt.Sprintf("Kubewright did not create revision %d", latest.number())
+	case latest.number() != release.record.Latest:
+		d.why = fmt.Sprintf("revision %d is not the last that Kubewright created", latest.number())
 	case latest.Labels[digestLabel] == digest:
 		d.action = repair
 	}
@@ -55,17 +61,42 @@ func decide(h history, digest string) decision {
 }
 
 // refusal returns the reason why a release must be neither changed nor uninstalled, or "".
-func refusal(latest revision) string {
-	name, namespace := latest.release(), latest.Namespace
+func (s *releaseState) refusal() string {
+	name, namespace, latest := s.Name, s.Namespace, s.history.latest()
 	switch {
 	case !latest.managed():
-		return fmt.Sprintf("the Helm release %[1]s in namespace %[2]s was not installed by Kubewright. Rename the "+
-			"chart, or copy the release's values into the cluster file and adopt it: kubectl --namespace %[2]s label "+
-			"secret --selector owner=helm,name=%[1]s %[3]s=%[1]s", name, namespace, ChartLabel)
+		return fmt.Sprintf("the Helm release %s in namespace %s was not installed by Kubewright. Rename the "+
+			"chart, or copy the release's values into the cluster file and adopt it: %s", name, namespace,
+			s.adoptCommand())
 	case latest.manual() && latest.status().unfinished() && latest.status() != uninstalling:
 		return fmt.Sprintf("the Helm release %s is %s, in an operation that Kubewright did not start. Wait for that "+
 			"helm to finish. If it no longer runs, delete its record: kubectl --namespace %s delete secret %s",
 			name, kube.OneLine(string(latest.status())), namespace, latest.Name)
+	case s.proof == unproven:
+		var numbers []string
+		for _, r := range s.history {
+			if s.record.lacks(r) {
+				numbers = append(numbers, strconv.Itoa(r.number()))
+			}
+		}
+		return fmt.Sprintf("the Helm release %s does not match its ownership record, because another program created "+
+			"or edited %s %s. Review the manifest and hooks, which would be used as cluster administrator, with "+
+			"\"helm --namespace %s get all %s --revision %s\". If you trust the release, adopt it: %s", s.path(),
+			words.Plural(len(numbers), "revision", "revisions"), words.Join(numbers, kubeapi.MaxNames), namespace, name,
+			numbers[0], s.adoptCommand())
 	}
 	return ""
+}
+
+// adoptCommand returns the shell command that adds the label and the approval, as far as they are missing.
+func (s *releaseState) adoptCommand() string {
+	var commands []string
+	if !s.history.latest().managed() {
+		commands = append(commands, fmt.Sprintf("kubectl --namespace %s label secret --selector %s,name=%s %s=%[3]s",
+			s.Namespace, helmSelector, s.Name, ChartLabel))
+	}
+	if s.proof == unproven {
+		commands = append(commands, "kubectl --namespace kube-system create configmap "+s.approval().Name)
+	}
+	return strings.Join(commands, " && ")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // historyOf returns a history with one revision per word. A word is a status. The suffix "!" marks a revision from a
@@ -15,15 +16,16 @@ import (
 func historyOf(text string) (h history) {
 	for i, word := range strings.Fields(text) {
 		n := strconv.Itoa(i + 1)
-		labels := map[string]string{"name": "web", "version": n, "status": strings.TrimRight(word, "!?")}
+		labels := map[string]string{"owner": "helm", "name": "web", "version": n,
+			"status": strings.TrimRight(word, "!?")}
 		if !strings.HasSuffix(word, "?") {
 			labels[ChartLabel], labels[digestLabel], labels[revisionLabel] = "web", "same", n
 		}
 		if strings.HasSuffix(word, "!") {
 			labels[revisionLabel] = strconv.Itoa(i)
 		}
-		h = append(h, revision{metav1.ObjectMeta{Namespace: "shop", Name: "sh.helm.release.v1.web.v" + n,
-			Labels: labels}})
+		h = append(h, revision{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "sh.helm.release.v1.web.v" + n,
+			UID: types.UID(n), Labels: labels}})
 	}
 	return h
 }
@@ -52,7 +54,9 @@ func TestDecide(t *testing.T) {
 			"--namespace shop label secret --selector owner=helm,name=web kubewright.dev/chart=web"},
 		{"deployed pending-upgrade?", "same", refuse, "was not installed by Kubewright"},
 	} {
-		d := decide(historyOf(c.history), c.digest)
+		h := historyOf(c.history)
+		d := decide(&releaseState{Entry: shopWeb, history: h, proof: recorded, record: record{Latest: len(h)}},
+			c.digest)
 		if d.action != c.action || !strings.Contains(d.why, c.why) || c.why == "" && d.why != "" {
 			t.Errorf("%q with the %s digest: got %v, want %s because of %q", c.history, c.digest, d, c.action, c.why)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
@@ -19,8 +20,8 @@ import (
 const maxHistory = 5
 
 // command returns the helm command for an installation or an upgrade.
-func (r Release) command(a action, want desired, hide redactor) command {
-	cmd := command{verb: string(a), namespace: r.Namespace, release: r.Name, archive: r.Archive,
+func (r Release) command(s *releaseState, a action, want desired, hide redactor) command {
+	cmd := command{verb: string(a), release: s, archive: r.Archive,
 		values: asJSON(want.values), limit: r.Timeout + extraTime, redactor: hide,
 		flags: []string{"--server-side=true", "--force-conflicts", "--skip-crds", "--timeout=" + r.Timeout.String()}}
 	if a == install {
@@ -33,16 +34,24 @@ func (r Release) command(a action, want desired, hide redactor) command {
 }
 
 // deploy creates a revision. No other helm may be working on the release.
-func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, h history, a action,
+func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, s *releaseState, a action,
 	want desired) error {
+	h := s.history
 	stored, err := readBase(ctx, c, h)
 	if err != nil {
 		return err
 	}
-	if err := prepareHistory(ctx, c, h, stored); err != nil {
+	if err := s.prepareHistory(ctx, c, stored); err != nil {
 		return err
 	}
-	cmd := r.command(a, want, r.redactor(want, stored))
+	cmd := r.command(s, a, want, r.redactor(want, stored))
+	cmd.prepare = func(ctx context.Context, next storedRelease) error {
+		deleted, err := s.deletedByRevision(ctx, c, a, stored, next)
+		if err != nil {
+			return err
+		}
+		return volume.Retain(ctx, env, c, deleted.all)
+	}
 	if a == install {
 		flags, err := r.prepareInstall(ctx, c, h)
 		if err != nil {
@@ -56,15 +65,21 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		cmd.flags = append(cmd.flags, "--labels="+key+"="+labels[key])
 	}
 	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", a, r.Name, kube.OneLine(want.chart.title())))
-	if _, err := r.run(ctx, env, c, cmd); err != nil {
-		return fmt.Errorf("%w%s", err, r.explainFailure(ctx, env, c, h.latest().number()+1, cmd.redactor))
+	_, failure := r.run(ctx, env, c, cmd)
+	after, err := r.readState(ctx, c, s.Entry)
+	if err == nil {
+		err = after.save(ctx, c) // adds the UID of the new revision, even if it has failed
 	}
-	return nil
+	if failure != nil {
+		return fmt.Errorf("%w%s", failure, r.explainFailure(ctx, env, c, h.latest().number()+1, cmd.redactor))
+	}
+	return err
 }
 
 // prepareHistory removes two causes for which Helm refuses a new revision: an unfinished revision, and objects of kinds
 // that are no longer served in the upgrade base, whose content is stored.
-func prepareHistory(ctx context.Context, c *kube.Client, h history, stored record) error {
+func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, stored storedRelease) error {
+	h := s.history
 	manifest, err := withoutUnserved(ctx, c, stored.Manifest)
 	if err != nil {
 		return err
@@ -82,7 +97,7 @@ func prepareHistory(ctx context.Context, c *kube.Client, h history, stored recor
 		if e.failure == "" && e.manifest == nil {
 			continue
 		}
-		if err := editRevision(ctx, c, r, e); err != nil {
+		if err := s.editRevision(ctx, c, r, e); err != nil {
 			return err
 		}
 	}
@@ -107,11 +122,11 @@ func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) 
 // of a rejected object, and the reason why a hook's Job is not complete. It returns "" if there are none.
 func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.Client, number int,
 	hide redactor) string {
-	h, err := readHistory(ctx, c, r.Namespace, r.Name)
+	h, _, err := readHistory(ctx, c, r.entry())
 	if err != nil || h.latest().number() != number {
 		return ""
 	}
-	rec, err := readRecord(ctx, c, h.latest())
+	rec, err := readStored(ctx, c, h.latest())
 	if err != nil {
 		return ""
 	}

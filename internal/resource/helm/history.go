@@ -1,20 +1,16 @@
 package helm
 
 import (
-	"bytes"
-	"compress/gzip"
+	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -22,7 +18,8 @@ import (
 
 // The labels of a release, which Helm keeps on the Secret of each revision and copies to the next revision.
 const (
-	// ChartLabel marks a release or a CRD as Kubewright's. Its value is the name of the entry in the cluster file.
+	// ChartLabel marks a release or a CRD as Kubewright's. Its value is the name of the entry in the cluster file. Only
+	// the record proves ownership.
 	ChartLabel = "kubewright.dev/chart"
 	// digestLabel identifies the chart and the values.
 	digestLabel = "kubewright.dev/digest"
@@ -50,9 +47,11 @@ func (s status) unfinished() bool {
 }
 
 // revision is the metadata of the Secret in which Helm stores one revision of a release.
-type revision struct{ metav1.ObjectMeta }
-
-func (r revision) release() string { return r.Labels["name"] }
+type revision struct {
+	metav1.ObjectMeta
+	// digest identifies the content; see storedRelease.digest.
+	digest string
+}
 
 func (r revision) status() status { return status(r.Labels["status"]) }
 
@@ -61,7 +60,7 @@ func (r revision) number() int {
 	return n
 }
 
-// managed reports whether the release belongs to Kubewright.
+// managed reports whether the revision has Kubewright's label. Removing it hands the release over to the user.
 func (r revision) managed() bool { return r.Labels[ChartLabel] != "" }
 
 // manual reports whether a user's own helm created the revision.
@@ -114,159 +113,47 @@ func (h history) upgradeBase() (r revision, found bool) {
 	return r, found
 }
 
-// readHistory lists the revisions of a release without their content.
-func readHistory(ctx context.Context, c *kube.Client, namespace, name string) (history, error) {
-	return listRevisions(ctx, c, namespace, "name="+name)
+const (
+	// helmSelector selects the Secrets in which Helm stores releases.
+	helmSelector = "owner=helm"
+	// maxRevisions limits the Secrets of one release. They are read in small pages, because each can hold 1 MiB.
+	maxRevisions, revisionsPerPage = 1000, 20
+)
+
+// readHistory returns the revisions of a release, and the names of the other Secrets that have its labels.
+func readHistory(ctx context.Context, c *kube.Client, e Entry) (h history, ignored []string, err error) {
+	err = e.visitSecrets(ctx, c, helmSelector+",name="+e.Name, func(s *corev1.Secret) {
+		if r, _, valid := e.parseRevision(s); valid {
+			h = append(h, r)
+		} else {
+			ignored = append(ignored, s.Name)
+		}
+	})
+	slices.SortFunc(h, func(a, b revision) int { return cmp.Compare(a.number(), b.number()) })
+	return h, ignored, err
 }
 
-// managedReleases returns the newest labeled revision of each of Kubewright's releases in all namespaces. It makes one
-// request for up to 500 revisions.
-func managedReleases(ctx context.Context, c *kube.Client) ([]revision, error) {
-	all, err := listRevisions(ctx, c, "", ChartLabel)
-	slices.Reverse(all)
-	key := func(r revision) string { return r.release() + " " + r.Namespace }
-	slices.SortStableFunc(all, func(a, b revision) int { return strings.Compare(key(a), key(b)) })
-	return slices.CompactFunc(all, func(a, b revision) bool { return key(a) == key(b) }), err
-}
-
-func listRevisions(ctx context.Context, c *kube.Client, namespace, selector string) ([]revision, error) {
-	secrets, err := c.ListMetadata(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace},
-		kube.Query{Labels: "owner=helm," + selector})
+func (e Entry) visitSecrets(ctx context.Context, c *kube.Client, selector string, do func(*corev1.Secret)) error {
+	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: e.Namespace},
+		kube.Query{Labels: selector, Limit: maxRevisions, PageSize: revisionsPerPage}, do)
 	if err != nil {
-		return nil, kubeapi.MarkTransient(fmt.Errorf("listing Helm releases: %w", err))
-	}
-	var all []revision
-	for _, s := range secrets {
-		all = append(all, revision{s})
-	}
-	slices.SortStableFunc(all, func(a, b revision) int { return a.number() - b.number() })
-	return all, nil
-}
-
-// record holds the fields of a revision's content that Kubewright reads. It contains secrets.
-type record struct {
-	Info struct {
-		Description   string      `json:"description"`
-		FirstDeployed metav1.Time `json:"first_deployed"`
-	} `json:"info"`
-	Chart struct {
-		Metadata metadata       `json:"metadata"`
-		Defaults map[string]any `json:"values"`
-	} `json:"chart"`
-	Values   map[string]any `json:"config"`
-	Manifest string         `json:"manifest"`
-	Hooks    []struct {
-		Path     string `json:"path"`
-		Manifest string `json:"manifest"`
-		LastRun  struct {
-			Phase string `json:"phase"`
-		} `json:"last_run"`
-	} `json:"hooks"`
-	// otherValues holds the values of the other revisions that live objects may contain. Only readBase sets it.
-	otherValues []map[string]any
-}
-
-// redactor returns a redactor for the record's values.
-func (r record) redactor() redactor { return newRedactor(r.Chart.Defaults, r.Values) }
-
-// readRecord reads the content of a revision.
-func readRecord(ctx context.Context, c *kube.Client, r revision) (rec record, err error) {
-	err = readContent(ctx, c, r, &rec)
-	return rec, err
-}
-
-// readBase reads the content of the upgrade base, which is empty if there is none. It adds the values of the other
-// revisions since the last success, because a failed revision may have changed some objects.
-func readBase(ctx context.Context, c *kube.Client, h history) (rec record, err error) {
-	base, found := h.upgradeBase()
-	if found {
-		if rec, err = readRecord(ctx, c, base); err != nil {
-			return record{}, err
-		}
-	}
-	success, _ := h.lastSuccess()
-	for _, r := range h {
-		if r.number() < success.number() || r.Name == base.Name {
-			continue
-		}
-		other, err := readRecord(ctx, c, r)
-		if err != nil {
-			return record{}, err
-		}
-		rec.otherValues = append(rec.otherValues, other.Values)
-	}
-	return rec, nil
-}
-
-func readContent(ctx context.Context, c *kube.Client, r revision, into any) error {
-	s, err := c.Secret(ctx, r.Namespace, r.Name)
-	if err != nil {
-		return kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", r.ref(), err))
-	}
-	if err := decodeContent(s.Data["release"], into); err != nil {
-		return fmt.Errorf("%s is not a valid Helm release: %w", r.ref(), err)
+		return kubeapi.MarkTransient(fmt.Errorf("listing the Secrets of Helm release %s: %w", e.path(), err))
 	}
 	return nil
 }
 
-// decodeContent decodes Helm's storage format, which is gzipped JSON in Base64.
-func decodeContent(stored []byte, into any) error {
-	z, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(stored)))
-	if err != nil {
-		return err
+// parseRevision decodes a Secret. It reports false if the Secret is unreadable, or a copy from another namespace or
+// under another name. Helm would follow such a copy to the objects of the original.
+func (e Entry) parseRevision(s *corev1.Secret) (r revision, stored storedRelease, valid bool) {
+	if decodeContent(s.Data["release"], &stored) != nil || stored.Entry != e ||
+		s.Name != fmt.Sprintf("sh.helm.release.v1.%s.v%d", e.Name, stored.Number) ||
+		s.Labels["version"] != strconv.Itoa(stored.Number) {
+		return revision{}, storedRelease{}, false
 	}
-	return json.NewDecoder(io.LimitReader(z, maxUnpacked)).Decode(into)
+	return revision{s.ObjectMeta, stored.digest()}, stored, true
 }
 
-func encodeContent(content any) ([]byte, error) {
-	var b bytes.Buffer
-	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // the level is valid
-	if err := json.NewEncoder(z).Encode(content); err != nil {
-		return nil, err
-	}
-	err := z.Close()
-	return base64.StdEncoding.AppendEncode(nil, b.Bytes()), err
-}
-
-// edit describes a change to a stored revision. Zero fields are left unchanged.
-type edit struct {
-	labels map[string]string
-	// failure marks the revision as failed, for this reason.
-	failure  string
-	manifest *string
-}
-
-// editRevision changes a stored revision. It fails if the revision has changed since it was listed.
-func editRevision(ctx context.Context, c *kube.Client, r revision, e edit) error {
-	var content, info map[string]json.RawMessage // raw, so that all other fields are preserved exactly
-	if err := readContent(ctx, c, r, &content); err != nil {
-		return err
-	}
-	if json.Unmarshal(content["info"], &info) != nil || info == nil {
-		return fmt.Errorf("%s is not a valid Helm release: it has no status", r.ref())
-	}
-	labels := with(nil, e.labels)
-	if e.failure != "" {
-		labels["status"], info["status"], info["description"] = string(failed), asJSON(failed), asJSON(e.failure)
-		content["info"] = asJSON(info)
-	}
-	if e.manifest != nil {
-		content["manifest"] = asJSON(*e.manifest)
-	}
-	stored, err := encodeContent(content)
-	if err == nil {
-		_, err = c.Patch(ctx, r.ref(), types.MergePatchType, asJSON(map[string]any{
-			"metadata": map[string]any{"resourceVersion": r.ResourceVersion, "labels": labels},
-			"data":     map[string][]byte{"release": stored}}))
-	}
-	if err != nil {
-		return kubeapi.MarkTransient(fmt.Errorf("updating %s: %w", r.ref(), err))
-	}
-	return nil
-}
-
-// asJSON encodes strings, maps and decoded JSON, which cannot fail.
-func asJSON(v any) json.RawMessage {
-	b, _ := json.Marshal(v)
-	return b
+// changed returns the error for a revision that was created or edited after the release was compared with its record.
+func (r revision) changed() error {
+	return fmt.Errorf(`another program has just written %s. Run "kubewright plan" to review the release`, r.ref())
 }

@@ -51,11 +51,6 @@ func (o object) sameAs(other object) bool {
 		o.GetNamespace() == other.GetNamespace() && o.GetName() == other.GetName()
 }
 
-// kept reports whether an uninstall leaves the object in the cluster.
-func (o object) kept() bool {
-	return strings.EqualFold(strings.TrimSpace(o.GetAnnotations()[policyAnnotation]), "keep")
-}
-
 // failed describes a failed request for the object, without its secrets.
 func (o object) failed(err error, hide redactor) string {
 	return fmt.Sprintf("%s (%s): %s", o.name(), o.source, hide.text(kubeapi.SafeMessage(err, o.Unstructured)))

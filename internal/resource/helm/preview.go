@@ -29,21 +29,21 @@ type preview struct {
 	changes []resource.Change
 	// rejected describes the changes that the API server would reject.
 	rejected []string
-	// lost names the deleted objects that hold data.
-	lost []string
+	// deleted lists all objects that would be deleted.
+	deleted []kube.Ref
 	// err is the reason why there is no preview.
 	err error
 }
 
 // preview renders the chart with a dry run of helm, and compares the result with the cluster. It renders twice to
 // recognize generated content, which would make each plan differ from the last.
-func (r Release) preview(ctx context.Context, env *resource.Env, c *kube.Client, a action, want desired,
-	stored record) preview {
-	p := r.previewOnce(ctx, env, c, a, want, stored)
+func (r Release) preview(ctx context.Context, env *resource.Env, c *kube.Client, cmd command,
+	stored storedRelease) preview {
+	p := r.previewOnce(ctx, env, c, cmd, stored)
 	if p.err != nil || len(p.changes) == 0 {
 		return p
 	}
-	second := r.previewOnce(ctx, env, c, a, want, stored)
+	second := r.previewOnce(ctx, env, c, cmd, stored)
 	if second.err != nil {
 		return second
 	}
@@ -51,14 +51,15 @@ func (r Release) preview(ctx context.Context, env *resource.Env, c *kube.Client,
 	return p
 }
 
-func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Client, a action, want desired,
-	stored record) preview {
-	p, hide := preview{release: r.Name}, r.redactor(want, stored)
-	var objects, old []object
-	if objects, p.err = r.render(ctx, env, c, r.command(a, want, hide)); p.err != nil {
+func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Client, cmd command,
+	stored storedRelease) preview {
+	p, hide := preview{release: r.Name}, cmd.redactor
+	var next storedRelease
+	if next, p.err = r.render(ctx, env, c, cmd); p.err != nil {
 		return p
 	}
-	if old, p.err = releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest); p.err != nil {
+	var objects []object
+	if objects, p.err = releaseObjects(ctx, c, r.Namespace, r.Name, next.Manifest); p.err != nil {
 		return p
 	}
 	for _, d := range compareEach(objects, func(o object) difference { return compareObject(ctx, c, o) }) {
@@ -67,41 +68,24 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 		}
 		p.changes = append(p.changes, d.changes(hide)...)
 	}
-	for _, o := range old {
-		if slices.ContainsFunc(objects, o.sameAs) || !upgradeDeletes(ctx, c, o) {
-			continue
-		}
-		p.changes = append(p.changes, resource.Change{What: o.name(), Old: "present", New: "absent",
-			Why: "no longer in the chart", Action: resource.Delete})
-		if loss := lossOf(o); loss != "" {
-			p.lost = append(p.lost, loss)
-		}
+	deleted, err := r.entry().deletedByRevision(ctx, c, action(cmd.verb), stored, next)
+	for _, ref := range deleted.dropped {
+		p.changes = append(p.changes, resource.Change{What: kube.OneLine(ref.String()), Old: "present", New: "absent",
+			Why: "no longer in the chart", Action: resource.Delete, Removes: removedCRDs(ref)})
 	}
+	p.deleted, p.err = deleted.all, err
 	return p
 }
 
-// upgradeDeletes reports whether an upgrade may delete an object that has left the chart. Unlike an uninstall, it takes
-// the resource policy from the live object, and accepts only the exact word.
-func upgradeDeletes(ctx context.Context, c *kube.Client, o object) bool {
-	live, err := c.Get(ctx, o.ref())
-	if err != nil {
-		return !kube.IsNotFound(err)
-	}
-	return live.GetAnnotations()[policyAnnotation] != "keep"
-}
-
-// render returns the objects that a helm command would apply.
-func (r Release) render(ctx context.Context, env *resource.Env, c *kube.Client, cmd command) ([]object, error) {
-	cmd.flags, cmd.limit = append(cmd.flags, "--dry-run=server", "--output=json"), renderTime
+// render returns the revision that a helm command would create.
+func (r Release) render(ctx context.Context, env *resource.Env, c *kube.Client, cmd command) (storedRelease, error) {
+	cmd.flags, cmd.limit = append(slices.Clip(cmd.flags), "--dry-run=server", "--output=json"), renderTime
+	var rendered storedRelease
 	out, err := r.run(ctx, env, c, cmd)
-	if err != nil {
-		return nil, err
+	if err == nil && json.Unmarshal([]byte(out), &rendered) != nil {
+		err = errors.New("the output of helm is not valid JSON")
 	}
-	var rendered record
-	if json.Unmarshal([]byte(out), &rendered) != nil {
-		return nil, errors.New("the output of helm is not valid JSON")
-	}
-	return releaseObjects(ctx, c, r.Namespace, r.Name, rendered.Manifest)
+	return rendered, err
 }
 
 // stableChanges returns the changes of two renderings, with a placeholder wherever they differ.
@@ -130,44 +114,18 @@ func (p preview) lacksKind() bool {
 	return p.err != nil && strings.Contains(p.err.Error(), "no matches for kind")
 }
 
-// addRisk warns that an upgrade without a preview may delete the objects of the stored manifest that hold data.
-func (o *observation) addRisk(release string, objects []object) {
-	var losses []string
-	for _, each := range objects {
-		if loss := lossOf(each); loss != "" && !each.kept() {
-			losses = append(losses, loss)
-		}
-	}
-	if len(losses) > 0 {
-		o.warning = fmt.Sprintf("the upgrade of chart %s cannot be previewed, and deletes these objects if they have "+
-			"left the chart: %s", release, words.Join(losses, maxLosses))
-		o.remedy = protectData
-	}
-}
-
-const protectData = "Back up the data first, or annotate these objects with " + policyAnnotation + "=keep"
-
 // addPreview adds a preview to the plan. Its failures never block, because hooks and the entries that are applied
 // earlier may remove their cause.
 func (o *observation) addPreview(p preview) {
 	o.changes = append(o.changes, p.changes...)
-	var warnings []string
+	const correct = "Correct the chart or its values, unless an earlier step or a hook removes the cause"
 	switch {
 	case p.lacksKind():
 		o.note = cmp.Or(o.note, "the objects cannot be previewed, because a CustomResourceDefinition is not installed")
 	case p.err != nil:
-		warnings = append(warnings, fmt.Sprintf("the dry run of chart %s failed: %v", p.release, p.err))
+		o.warn(fmt.Sprintf("the dry run of chart %s failed: %v", p.release, p.err), correct)
 	case len(p.rejected) > 0:
-		warnings = append(warnings, fmt.Sprintf("the dry run of chart %s failed for %s", p.release,
-			strings.Join(words.Truncate(p.rejected, kubeapi.MaxNames), "; ")))
+		o.warn(fmt.Sprintf("the dry run of chart %s failed for %s", p.release,
+			strings.Join(words.Truncate(p.rejected, kubeapi.MaxNames), "; ")), correct)
 	}
-	if len(warnings) > 0 {
-		o.remedy = "Correct the chart or its values, unless an earlier step or a hook removes the cause"
-	}
-	if len(p.lost) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the upgrade of chart %s deletes %s", p.release,
-			words.Join(p.lost, maxLosses)))
-		o.remedy = cmp.Or(o.remedy, protectData)
-	}
-	o.warning = strings.Join(warnings, "; ")
 }

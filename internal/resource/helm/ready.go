@@ -34,7 +34,7 @@ type readiness struct {
 func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (readiness, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	h, err := readHistory(ctx, c, e.Namespace, e.Name)
+	h, _, err := readHistory(ctx, c, e)
 	if err != nil {
 		return readiness{}, err
 	}
@@ -42,7 +42,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 	if !latest.managed() || latest.status() == uninstalled {
 		return readiness{application.NotApplied, workload.Readiness{Why: "the release is not installed"}}, nil
 	}
-	stored, err := readRecord(ctx, c, latest)
+	stored, err := readStored(ctx, c, latest)
 	if err != nil {
 		return readiness{}, err
 	}

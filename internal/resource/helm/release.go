@@ -1,5 +1,6 @@
 // Package helm installs, upgrades and uninstalls Helm releases by running the bundle's helm. It reads the Secrets in
 // which Helm stores releases directly, so that it can compare a release with the cluster without rendering its chart.
+// It acts only on revisions that match their ownership record, and retains the volumes of the claims that it deletes.
 package helm
 
 import (
@@ -10,11 +11,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
@@ -42,6 +45,8 @@ func (r Release) ID() resource.ID {
 	return resource.ID{Kind: "release", Name: r.Namespace + "/" + r.Name}
 }
 
+func (r Release) entry() Entry { return Entry{Name: r.Name, Namespace: r.Namespace} }
+
 // desired is the parsed content of a Release.
 type desired struct {
 	chart  *chart
@@ -65,7 +70,7 @@ func (r Release) parse() (want desired, err error) {
 }
 
 // redactor returns a redactor for the desired and the stored values.
-func (r Release) redactor(want desired, stored record) redactor {
+func (r Release) redactor(want desired, stored storedRelease) redactor {
 	values := append([]map[string]any{want.values, stored.Values}, stored.otherValues...)
 	return newRedactor(want.chart.defaults, values...).sparing(r.Name, r.Namespace)
 }
@@ -79,73 +84,124 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	}
 	c, err := r.Open(ctx, env)
 	if r.NotCreatedYet(err) {
-		return observation{changes: inputChanges(want, record{})}.observed(resource.Absent), nil
+		return observation{changes: inputChanges(want, storedRelease{})}.observed(resource.Absent), nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	h, err := readHistory(ctx, c, r.Namespace, r.Name)
+	s, err := r.readState(ctx, c, r.entry())
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	d, state := decide(h, want.digest), resource.Absent
+	d, state := decide(s, want.digest), resource.Absent
 	if d.action == refuse {
 		return resource.Observed{State: resource.Present, Blocked: d.why}, nil
 	}
-	if len(h) > 0 {
+	if len(s.history) > 0 {
 		state = resource.Present
 	}
-	stored, err := readBase(ctx, c, h)
+	stored, err := readBase(ctx, c, s.history)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	var o observation
-	differences := r.crdDrift(ctx, c, want.crds)
+	o.addOwnership(s)
 	if d.action == repair {
-		objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest)
-		if err != nil {
-			return resource.Observed{}, err
-		}
-		differences = append(differences, findDrift(ctx, c, objects, h.latest().modified())...)
+		err = r.observeDrift(ctx, c, &o, s.history.latest(), want, stored)
 	} else {
-		o.changes = releaseChanges(h, d, want, stored)
+		o.changes = append(o.changes, releaseChanges(s.history, d, want, stored)...)
+		err = r.observeRevision(ctx, env, c, &o, r.command(s, d.action, want, r.redactor(want, stored)), want, stored)
 	}
+	return o.observed(state), cmp.Or(err, ctx.Err())
+}
+
+// observeDrift adds the effects of a repair.
+func (r Release) observeDrift(ctx context.Context, c *kube.Client, o *observation, latest revision, want desired,
+	stored storedRelease) error {
+	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest)
+	if err != nil {
+		return err
+	}
+	differences := append(r.crdDrift(ctx, c, want.crds), findDrift(ctx, c, objects, latest.modified())...)
 	if err := o.addDifferences(differences, r.redactor(want, stored)); err != nil {
-		return resource.Observed{}, err
+		return err
 	}
-	// Helm refuses a dry run while a revision is unfinished.
-	unpreviewed := h.latest().status().unfinished()
-	if d.action != repair && !unpreviewed && r.installed(env) {
-		p := r.preview(ctx, env, c, d.action, want, stored)
-		o.addPreview(p)
-		unpreviewed = p.lacksKind()
+	deleted, err := deletedByRepair(ctx, c, differences)
+	if err != nil {
+		return err
 	}
-	if unpreviewed && h.latest().Labels[digestLabel] != want.digest { // otherwise an earlier plan covered this upgrade
-		objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest) // invalid objects hold no data
-		o.addRisk(r.Name, objects)
+	return o.warnOfLoss(ctx, c, deleted, "the repair of chart "+r.Name+" deletes ", "")
+}
+
+// observeRevision adds the effects of an installation or an upgrade.
+func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube.Client, o *observation, cmd command,
+	want desired, stored storedRelease) error {
+	if err := o.addDifferences(r.crdDrift(ctx, c, want.crds), cmd.redactor); err != nil {
+		return err
 	}
-	return o.observed(state), ctx.Err()
+	const advice = "To keep an object that leaves the chart, annotate it with " + policyAnnotation + "=keep"
+	subject, latest := "the "+cmd.verb+" of chart "+r.Name, cmd.release.history.latest()
+	if !latest.status().unfinished() && r.installed(env) { // Helm refuses a dry run while a revision is unfinished
+		p := r.preview(ctx, env, c, cmd, stored)
+		if o.addPreview(p); p.err == nil {
+			return o.warnOfLoss(ctx, c, p.deleted, subject+" deletes ", advice)
+		}
+	}
+	if latest.Labels[digestLabel] == want.digest && !latest.manual() { // an earlier plan covered this upgrade
+		return nil
+	}
+	worst, err := r.entry().deletedByRevision(ctx, c, upgrade, stored, storedRelease{})
+	if err != nil {
+		return err
+	}
+	return o.warnOfLoss(ctx, c, worst.all,
+		subject+" cannot be previewed, and deletes these objects if they have left the chart: ", advice)
 }
 
 // observation collects what Observe reports.
 type observation struct {
-	changes                        []resource.Change
-	note, warning, remedy, blocked string
+	changes            []resource.Change
+	warnings, remedies []string
+	note, blocked      string
+}
+
+// warn adds a warning. Each remedy starts a line, because it may end with a command.
+func (o *observation) warn(warning string, remedies ...string) {
+	o.warnings = append(o.warnings, warning)
+	for _, remedy := range remedies {
+		if remedy != "" && !slices.Contains(o.remedies, remedy) {
+			o.remedies = append(o.remedies, remedy)
+		}
+	}
+}
+
+// addOwnership adds the record that a release inherits, and the Secrets that are ignored.
+func (o *observation) addOwnership(s *releaseState) {
+	if s.proof == inherited {
+		o.changes = append(o.changes, resource.Change{What: "ownership record", New: "written",
+			Why: "the stored cluster file declares the release"})
+	}
+	if len(s.ignored) > 0 {
+		o.warn(fmt.Sprintf("release %s has Secrets that are ignored, because they are unreadable or copies: %s",
+			s.path(), words.Join(s.ignored, kubeapi.MaxNames)),
+			fmt.Sprintf("Helm cannot store revisions under their names. To delete them:\n  kubectl --namespace %s "+
+				"delete secret %s", s.Namespace, strings.Join(s.ignored[:min(len(s.ignored), kubeapi.MaxNames)], " ")))
+	}
 }
 
 func (o observation) observed(state resource.State) resource.Observed {
 	if len(o.changes) > maxChanges {
 		// Deletions are always listed.
 		deletions := slices.DeleteFunc(slices.Clone(o.changes[maxChanges:]), func(c resource.Change) bool {
-			return c.New != "absent" && c.New != string(uninstalled)
+			return c.Action != resource.Delete
 		})
 		more := len(o.changes) - maxChanges - len(deletions)
 		if o.changes = append(o.changes[:maxChanges], deletions...); more > 0 {
 			o.changes = append(o.changes, resource.Change{What: words.Count(more, "more change")})
 		}
 	}
-	return resource.Observed{State: state, Note: o.note, Warning: o.warning, Remedy: o.remedy,
-		Blocked: o.blocked}.WithDetails(o.changes)
+	return resource.Observed{State: state, Note: o.note, Warning: strings.Join(o.warnings, "; "),
+		Remedy: strings.Join(o.remedies, "\n"), Blocked: o.blocked}.WithDetails(o.changes)
 }
 
 // addDifferences adds the objects that need a repair. It returns an error if the state of one is unknown.
@@ -172,7 +228,7 @@ func (o *observation) addDifferences(differences []difference, hide redactor) er
 
 // releaseChanges describes an installation or an upgrade without rendering the chart. The argument stored is the
 // result of readBase.
-func releaseChanges(h history, d decision, want desired, stored record) []resource.Change {
+func releaseChanges(h history, d decision, want desired, stored storedRelease) []resource.Change {
 	changes, latest := inputChanges(want, stored), h.latest()
 	switch {
 	case d.why != "" && latest.status() != deployed:
@@ -186,7 +242,7 @@ func releaseChanges(h history, d decision, want desired, stored record) []resour
 }
 
 // inputChanges names the chart if its name or version changes, and the values that change.
-func inputChanges(want desired, stored record) []resource.Change {
+func inputChanges(want desired, stored storedRelease) []resource.Change {
 	var changes []resource.Change
 	if was := stored.Chart.Metadata.title(); was != want.chart.title() {
 		changes = append(changes, resource.Change{What: "chart", Old: kube.OneLine(was),
@@ -215,41 +271,53 @@ func (r Release) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	h, err := r.awaitIdle(ctx, env, c, r.Namespace, r.Name)
+	s, err := r.awaitIdle(ctx, env, c, r.entry())
 	if err != nil {
 		return err
 	}
-	d := decide(h, want.digest)
+	d := decide(s, want.digest)
 	if d.action == refuse {
 		return resource.BlockedError{Reason: d.why}
 	}
-	if len(h) == 0 {
-		if err := r.checkMoved(ctx, c); err != nil {
+	if len(s.history) == 0 {
+		if err := r.checkMoved(ctx, env, c); err != nil {
 			return err
 		}
+	}
+	if err := s.save(ctx, c); err != nil {
+		return err
 	}
 	if err := r.applyCRDs(ctx, env, c, want.crds); err != nil {
 		return err
 	}
 	if d.action == repair {
-		return r.repair(ctx, env, c, h.latest(), want)
+		return r.repair(ctx, env, c, s.history.latest(), want)
 	}
-	return r.deploy(ctx, env, c, h, d.action, want)
+	return r.deploy(ctx, env, c, s, d.action, want)
 }
 
 // checkMoved returns an error if the release still exists in its previous namespace.
-func (r Release) checkMoved(ctx context.Context, c *kube.Client) error {
-	releases, err := managedReleases(ctx, c)
-	if i := slices.IndexFunc(releases, func(other revision) bool { return other.release() == r.Name }); i >= 0 {
-		return fmt.Errorf("the release was not installed, because it has not been uninstalled from namespace %s yet",
-			releases[i].Namespace)
+func (r Release) checkMoved(ctx context.Context, env *resource.Env, c *kube.Client) error {
+	known, err := r.knownReleases(ctx, env, c)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, e := range slices.DeleteFunc(known, func(e Entry) bool { return e.Name != r.Name }) {
+		h, _, err := readHistory(ctx, c, e)
+		if err != nil {
+			return err
+		}
+		if h.latest().managed() {
+			return fmt.Errorf("the release was not installed, because it has not been uninstalled from namespace %s yet",
+				e.Namespace)
+		}
+	}
+	return nil
 }
 
 // repair applies the objects that differ from the stored manifest, as Helm's field manager.
 func (r Release) repair(ctx context.Context, env *resource.Env, c *kube.Client, latest revision, want desired) error {
-	stored, err := readRecord(ctx, c, latest)
+	stored, err := readStored(ctx, c, latest)
 	if err != nil {
 		return err
 	}
@@ -257,6 +325,13 @@ func (r Release) repair(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return err
 	}
-	return applyDifferences(ctx, env, c, findDrift(ctx, c, objects, latest.modified()), r.Namespace,
-		r.redactor(want, stored))
+	differences := findDrift(ctx, c, objects, latest.modified())
+	deleted, err := deletedByRepair(ctx, c, differences)
+	if err != nil {
+		return err
+	}
+	if err := volume.Retain(ctx, env, c, deleted); err != nil {
+		return err
+	}
+	return applyDifferences(ctx, env, c, differences, r.Namespace, r.redactor(want, stored))
 }

@@ -133,6 +133,10 @@ func TestRealHelm(t *testing.T) {
 		{"failedvalues", server.failedValues},
 		{"deletions", server.deletions},
 		{"removedkind", server.removedKind},
+		{"cloned", server.clonedNamespace},
+		{"rollback", server.manualRollback},
+		{"inherited", server.inheritedRelease},
+		{"volumes", server.retainedVolumes},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })
 	}
@@ -258,14 +262,10 @@ func (s server) adoption(t *testing.T) {
 	if p := s.plan(t, s.removal(t, r)); p != "" {
 		t.Errorf("a user's release would be uninstalled: %s", p)
 	}
-	err := r.Apply(t.Context(), s.env, resource.Observed{})
-	_, advice, found := strings.Cut(fmt.Sprint(err), "adopt it: ")
-	if !found {
-		t.Fatal(err)
-	}
-	s.run(t, advice)
+	s.follow(t, r.Apply(t.Context(), s.env, resource.Observed{}), "adopt it")
 	s.apply(t, r)
 	s.run(t, upgrade)
+	s.follow(t, s.plan(t, r), "adopt it")
 	contains(t, s.plan(t, r), "Kubewright did not create revision 3", "values.replicas", "spec.replicas: 2 → 1")
 	s.apply(t, r)
 }
@@ -332,12 +332,15 @@ func (s server) deletions(t *testing.T) {
 	files["templates/claims.yaml"] = claim("saved", "{}") + "\n---\n" + claim("lost", "{helm.sh/resource-policy: keep}")
 	files["templates/set.yaml"] = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {
  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {app: db}},
+ volumeClaimTemplates: [` + claim("d", "{}") + `],
  template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}}}}`
 	r.Archive = helm.Pack(t, files)
 	s.apply(t, r)
+	s.create(t, "deletions", claim("d-db-0", "{}"))
+	const ofSet = "PersistentVolumeClaim deletions/d-db-0 (not bound to a volume), "
 
 	// Helm can preview neither a new kind nor a release that is pending.
-	const risk = "if they have left the chart: PersistentVolumeClaim deletions/saved, StatefulSet deletions/db with"
+	const risk = "if they have left the chart: " + ofSet + "PersistentVolumeClaim deletions/saved"
 	next, nextFiles := s.release(t, ""), chartFiles()
 	nextFiles["crds/thing.yaml"] = crd("c.example.com", "first")
 	nextFiles["templates/thing.yaml"] = "{apiVersion: c.example.com/v1, kind: Thing, metadata: {name: a}}"
@@ -354,8 +357,7 @@ func (s server) deletions(t *testing.T) {
 	const kubectl = "kubectl --namespace deletions "
 	s.run(t, kubectl+"annotate pvc saved helm.sh/resource-policy=keep")
 	s.run(t, kubectl+"annotate pvc lost helm.sh/resource-policy-")
-	contains(t, s.plan(t, next),
-		"deletes PersistentVolumeClaim deletions/lost, StatefulSet deletions/db with its volume claims")
+	contains(t, s.plan(t, next), "deletes "+ofSet+"PersistentVolumeClaim deletions/lost (not bound to a volume)To keep")
 	s.apply(t, next)
 	contains(t, s.run(t, kubectl+"get pvc -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}."),
 		"lost.")

@@ -4,31 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/volume"
 	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
-const (
-	// uninstallTimeout limits the wait for each of a removed release's hooks.
-	uninstallTimeout = 5 * time.Minute
-	// maxLosses is the number of objects that a warning about lost data names.
-	maxLosses = 20
-	claimKind = "PersistentVolumeClaim"
-)
+// uninstallTimeout limits the wait for each of a removed release's hooks.
+const uninstallTimeout = 5 * time.Minute
 
-// Removed uninstalls Kubewright's releases that the cluster file no longer lists.
+// Removed uninstalls the recorded releases that the cluster file no longer lists.
 type Removed struct {
 	Runner
 	// Keep maps the name of each release in the cluster file to its namespace. An empty namespace matches all.
 	Keep map[string]string `json:"keep,omitempty"`
+	// Unreadable names the entries that could not be read. Nothing is uninstalled then, because one of them may be
+	// meant to replace a release.
+	Unreadable []string `json:"unreadable,omitempty"`
+	// Planned holds the changes that the plan showed. Unless it is nil, no other release is uninstalled.
+	Planned []resource.Change `json:"planned,omitzero"`
 	// Spare is the bundle's helm, which is installed for the duration of Apply if the host has none. It is nil if the
 	// bundle has no helm. BundleCommand then is the command that adds it.
 	Spare         *files.Program `json:"spare,omitempty"`
@@ -38,39 +37,76 @@ type Removed struct {
 // ID is the same for all clusters.
 func (Removed) ID() resource.ID { return resource.ID{Kind: "releases", Name: "removed"} }
 
+// Bound returns a copy that uninstalls only the releases among the planned changes.
+func (r Removed) Bound(planned []resource.Change) resource.Resource {
+	r.Planned = append([]resource.Change{}, planned...)
+	return r
+}
+
+// unplanned reports whether a plan was made that does not uninstall a release.
+func (r Removed) unplanned(e Entry) bool {
+	return r.Planned != nil &&
+		!slices.ContainsFunc(r.Planned, func(c resource.Change) bool { return c.What == e.changeName() })
+}
+
+// changeName identifies the uninstall of a release in a plan.
+func (e Entry) changeName() string { return "release " + e.path() }
+
 // keeps reports whether the cluster file lists a release.
-func (r Removed) keeps(latest revision) bool {
-	namespace, listed := r.Keep[latest.release()]
-	return listed && (namespace == "" || namespace == latest.Namespace)
+func (r Removed) keeps(e Entry) bool {
+	namespace, listed := r.Keep[e.Name]
+	return listed && (namespace == "" || namespace == e.Namespace)
 }
 
-// orphan is a release to uninstall.
+// orphan is a release to uninstall, with the content of its latest revision.
 type orphan struct {
-	latest revision
-	record
+	Entry
+	stored storedRelease
 }
 
-// orphans returns the releases to uninstall. The newest come first, because they may depend on older ones.
-func (r Removed) orphans(ctx context.Context, c *kube.Client) ([]orphan, error) {
-	releases, err := managedReleases(ctx, c)
+// leftovers sorts the known releases that the cluster file no longer lists.
+type leftovers struct {
+	// orphans starts with the newest releases, because they may depend on older ones.
+	orphans []orphan
+	// ended lists the releases that a user has uninstalled or taken over. Only their records are deleted.
+	ended []Entry
+	// held explains why each of the other releases stays.
+	held []heldRelease
+}
+
+type heldRelease struct{ warning, remedy string }
+
+func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Client) (l leftovers, err error) {
+	known, err := r.knownReleases(ctx, env, c)
 	if err != nil {
-		return nil, err
+		return l, err
 	}
-	var all []orphan
-	for _, labeled := range slices.DeleteFunc(releases, r.keeps) {
-		h, err := readHistory(ctx, c, labeled.Namespace, labeled.release())
-		if err != nil {
-			return nil, err
-		}
-		if o := (orphan{latest: h.latest()}); o.latest.managed() { // a later revision may have another owner
-			if o.record, err = readRecord(ctx, c, o.latest); err != nil {
-				return nil, err
+	for _, e := range slices.DeleteFunc(known, r.keeps) {
+		stays := "release " + e.path() + " is no longer in the cluster file, but is not uninstalled"
+		switch s, err := r.readState(ctx, c, e); {
+		case err != nil:
+			return l, err
+		case !s.history.latest().managed():
+			if len(s.record.Revisions) > 0 {
+				l.ended = append(l.ended, e)
 			}
-			all = append(all, o)
+		case s.proof == unproven:
+			l.held = append(l.held, heldRelease{stays, "Cause: " + s.refusal()})
+		case len(r.Unreadable) > 0:
+			l.held = append(l.held, heldRelease{stays,
+				"First correct the entries that cannot be read: " + words.Join(r.Unreadable, kubeapi.MaxNames)})
+		case !r.unplanned(e):
+			stored, err := readStored(ctx, c, s.history.latest())
+			if err != nil {
+				return l, err
+			}
+			l.orphans = append(l.orphans, orphan{e, stored})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b orphan) int { return b.Info.FirstDeployed.Compare(a.Info.FirstDeployed.Time) })
-	return all, nil
+	slices.SortStableFunc(l.orphans, func(a, b orphan) int {
+		return b.stored.Info.FirstDeployed.Compare(a.stored.Info.FirstDeployed.Time)
+	})
+	return l, nil
 }
 
 // Observe finds the releases to uninstall, and warns about their data. It records the changes as a list of
@@ -83,104 +119,77 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	orphans, err := r.orphans(ctx, c)
-	if err != nil || len(orphans) == 0 {
-		return resource.Observed{State: resource.Present}, err
+	l, err := r.leftovers(ctx, env, c)
+	if err != nil {
+		return resource.Observed{}, err
 	}
-	o := observation{remedy: "Back up any data first, or restore the entry in the cluster file"}
-	var warnings, names []string
-	for _, each := range orphans {
-		name := each.latest.Namespace + "/" + each.latest.release()
-		change := resource.Change{What: "release " + name, Old: kube.OneLine(each.Chart.Metadata.title()),
-			New: string(uninstalled), Why: "no longer in the cluster file", Action: resource.Delete,
-			Removes: []resource.Subject{{Kind: resource.SubjectChart, Name: each.latest.release()}}}
-		if to := r.Keep[each.latest.release()]; to != "" {
-			change.Why = "its namespace changes, so it is installed anew in " + to
-		}
-		effects, err := each.effects(ctx, c)
-		if err != nil {
+	var o observation
+	for _, e := range l.ended {
+		o.changes = append(o.changes, resource.Change{What: "ownership record of release " + e.path(), Old: "written",
+			Why: "the release was uninstalled or handed over, or is unreadable"})
+	}
+	for _, held := range l.held {
+		o.warn(held.warning, held.remedy)
+	}
+	var names []string
+	for _, each := range l.orphans {
+		if err := o.addUninstall(ctx, c, each, r.Keep[each.Name]); err != nil {
 			return resource.Observed{}, err
 		}
-		o.changes, names = append(o.changes, change), append(names, name)
-		warnings = append(warnings, fmt.Sprintf("release %s will be uninstalled (%s)%s", name, change.Why, effects))
+		names = append(names, each.path())
 	}
-	o.warning = strings.Join(warnings, "; ")
-	if r.Spare == nil && !r.installed(env) {
+	if len(names) > 0 && r.Spare == nil && !r.installed(env) {
 		o = observation{blocked: fmt.Sprintf("cannot uninstall %s, because the bundle does not contain helm. Add it "+
 			"with %s", words.Join(names, kubeapi.MaxNames), r.BundleCommand)}
 	}
 	return o.observed(resource.Present), nil
 }
 
-// effects describes the data that an uninstall deletes or leaves, as a suffix for a warning.
-func (o orphan) effects(ctx context.Context, c *kube.Client) (string, error) {
-	// A failed revision may contain objects that the API server rejected. They must not prevent the uninstall.
-	objects, _ := releaseObjects(ctx, c, o.latest.Namespace, o.latest.release(), o.Manifest)
-	var lost, left []string
-	for _, each := range objects {
-		claims, err := claimsOf(ctx, c, each)
-		if err != nil {
-			return "", kubeapi.MarkTransient(fmt.Errorf("listing the volume claims of %s: %w", each.name(), err))
-		}
-		namespaceGoes := slices.ContainsFunc(objects, func(n object) bool {
-			return n.ref() == kube.NamespaceRef(each.GetNamespace()) && !n.kept()
-		})
-		switch {
-		case namespaceGoes || !each.kept() && (each.GetKind() == claimKind || deletesClaims(each)):
-			lost = append(lost, claims...)
-		case len(claims) > 0:
-			left = append(left, claims...)
-		case !each.kept() && lossOf(each) != "":
-			lost = append(lost, lossOf(each))
-		}
+// addUninstall adds an uninstall, with the data that it deletes and leaves. The argument movesTo is the release's new
+// namespace, if it has one.
+func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release orphan, movesTo string) error {
+	deleted, err := release.deletedByUninstall(ctx, c, release.stored)
+	if err != nil {
+		return err
 	}
-	var text string
-	if len(lost) > 0 {
-		text += "; this deletes " + words.Join(lost, maxLosses)
+	claims, err := volume.Find(ctx, c, deleted)
+	if err != nil {
+		return err
+	}
+	left, err := release.claimsExcept(ctx, c, claims)
+	if err != nil {
+		return err
+	}
+	change := resource.Change{What: release.changeName(),
+		Old: kube.OneLine(release.stored.Chart.Metadata.title()),
+		New: string(uninstalled), Why: "no longer in the cluster file", Action: resource.Delete,
+		Removes: append(removedCRDs(deleted...), resource.Subject{Kind: resource.SubjectChart, Name: release.Name})}
+	if movesTo != "" {
+		change.Why = "its namespace changes, so it is installed anew in " + movesTo
+	}
+	warning := fmt.Sprintf("%s will be uninstalled (%s)", change.What, change.Why)
+	if lost := describeLoss(deleted, claims); lost != "" {
+		warning += "; this deletes " + lost
 	}
 	if len(left) > 0 {
-		text += "; this leaves " + words.Join(left, maxLosses)
+		warning += "; this leaves " + words.Join(left, maxLosses)
 	}
-	return text, nil
+	o.changes = append(o.changes, change)
+	o.warn(warning, "To keep a release, restore its entry in the cluster file", claims.Remedy())
+	return nil
 }
 
-// lossOf describes the data that is lost with an object, or returns "" if it holds none.
-func lossOf(o object) string {
-	switch o.GetKind() {
-	case claimKind, "PersistentVolume":
-		return o.name()
-	case crdKind, "Namespace":
-		return o.name() + " with all its objects"
-	}
-	if deletesClaims(o) {
-		return o.name() + " with its volume claims"
-	}
-	return ""
-}
-
-// deletesClaims reports whether an object is a StatefulSet whose volume claims are deleted with it.
-func deletesClaims(o object) bool {
-	return lookUp(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
-}
-
-// claimsOf names the object if it is a volume claim, and the existing claims of a StatefulSet.
-func claimsOf(ctx context.Context, c *kube.Client, o object) ([]string, error) {
-	if o.GetKind() == claimKind {
-		return []string{o.name()}, nil
-	}
-	templates, _ := lookUp(o.Object, "spec", "volumeClaimTemplates").([]any)
-	if o.GetKind() != "StatefulSet" || len(templates) == 0 {
-		return nil, nil
-	}
-	of := kube.Ref{APIVersion: "v1", Kind: claimKind, Namespace: o.GetNamespace()}
-	claims, err := c.ListMetadata(ctx, of, kube.Query{})
-	var names []string
-	for _, t := range templates {
-		prefix := fmt.Sprintf("%v-%s-", lookUp(t, "metadata", "name"), o.GetName())
-		pattern := regexp.MustCompile("^" + regexp.QuoteMeta(prefix) + `\d+$`)
-		for _, claim := range claims {
-			if of.Name = claim.Name; pattern.MatchString(claim.Name) {
-				names = append(names, of.String())
+// claimsExcept names the release's claims that are not among the given ones.
+func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.Claims) (names []string, err error) {
+	objects, err := o.locate(ctx, c, o.stored.Manifest)
+	for _, each := range objects {
+		claims, err := volume.ClaimsOf(ctx, c, each.Unstructured)
+		if err != nil {
+			return nil, err
+		}
+		for _, ref := range claims {
+			if !slices.ContainsFunc(except, func(c volume.Claim) bool { return c.Ref() == ref }) {
+				names = append(names, ref.String())
 			}
 		}
 	}
@@ -198,37 +207,48 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	orphans, err := r.orphans(ctx, c)
+	l, err := r.leftovers(ctx, env, c)
 	if err != nil {
 		return err
+	}
+	for _, e := range l.ended {
+		if err := r.forget(ctx, c, e); err != nil {
+			return err
+		}
 	}
 	if r.Spare != nil {
 		// This also removes the copy that an interrupted run has left.
 		defer func() { err = errors.Join(err, r.Spare.Undo(ctx, env, resource.Observed{State: resource.Absent})) }()
-		if !r.installed(env) {
+		if len(l.orphans) > 0 && !r.installed(env) {
 			if err := resource.Ensure(ctx, env, *r.Spare); err != nil {
 				return err
 			}
 			r.Program = r.Spare.Path
 		}
 	}
-	for _, o := range orphans {
-		if err := r.uninstall(ctx, env, c, o.latest.Namespace, o.latest.release()); err != nil {
-			return fmt.Errorf("release %s/%s: %w", o.latest.Namespace, o.latest.release(), err)
+	for _, o := range l.orphans {
+		if err := r.uninstall(ctx, env, c, o.Entry); err != nil {
+			return fmt.Errorf("release %s: %w", o.path(), err)
 		}
 	}
 	return nil
 }
 
-func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Client, namespace, name string) error {
-	h, err := r.awaitIdle(ctx, env, c, namespace, name)
-	if err != nil || len(h) == 0 {
+func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Client, e Entry) error {
+	s, err := r.awaitIdle(ctx, env, c, e)
+	if err != nil {
 		return err
 	}
-	if why := refusal(h.latest()); why != "" {
+	if len(s.history) == 0 {
+		return r.forget(ctx, c, e)
+	}
+	if why := s.refusal(); why != "" {
 		return resource.BlockedError{Reason: why}
 	}
-	stored, err := readRecord(ctx, c, h.latest())
+	if err := s.save(ctx, c); err != nil {
+		return err
+	}
+	stored, err := readStored(ctx, c, s.history.latest())
 	if err != nil {
 		return err
 	}
@@ -236,15 +256,23 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err != nil {
 		return err
 	}
-	cmd := command{verb: "uninstall", namespace: namespace, release: name, limit: uninstallTimeout + extraTime,
-		flags: []string{"--timeout=" + uninstallTimeout.String()}, redactor: stored.redactor().sparing(name, namespace)}
-	claim := r.claim(env.Kernel.Now().Add(cmd.limit))
-	if err := editRevision(ctx, c, h.latest(), edit{labels: claim, manifest: &manifest}); err != nil {
+	deleted, err := e.deletedByUninstall(ctx, c, stored)
+	if err != nil {
 		return err
 	}
-	env.ReportProgress("helm uninstall " + name)
-	if _, err := r.run(ctx, env, c, cmd); err != nil {
-		return fmt.Errorf("%w. For details, run: helm --namespace %s uninstall %s --debug", err, namespace, name)
+	if err := volume.Retain(ctx, env, c, deleted); err != nil {
+		return err
 	}
-	return nil
+	cmd := command{verb: "uninstall", release: s, limit: uninstallTimeout + extraTime,
+		flags:    []string{"--timeout=" + uninstallTimeout.String()},
+		redactor: stored.redactor().sparing(e.Name, e.Namespace)}
+	claim := r.claim(env.Kernel.Now().Add(cmd.limit))
+	if err := s.editRevision(ctx, c, s.history.latest(), edit{labels: claim, manifest: &manifest}); err != nil {
+		return err
+	}
+	env.ReportProgress("helm uninstall " + e.Name)
+	if _, err := r.run(ctx, env, c, cmd); err != nil {
+		return fmt.Errorf("%w. For details, run: helm --namespace %s uninstall %s --debug", err, e.Namespace, e.Name)
+	}
+	return r.forget(ctx, c, e)
 }

@@ -3,7 +3,6 @@ package helm
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,17 +17,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// putRelease stores the history of the release shop/web. See historyOf.
+// putRelease stores the history and the record of the release shop/web. See historyOf.
 func putRelease(t *testing.T, a *kubetest.API, revisions, manifest string) {
 	t.Helper()
-	stored, err := encodeContent(map[string]any{"info": map[string]any{}, "manifest": manifest})
-	if err != nil {
-		t.Fatal(err)
-	}
+	rec := record{Version: recordVersion}
 	for _, r := range historyOf(revisions) {
-		r.Labels["owner"] = "helm"
-		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: %s, data: {release: %s}}", asJSON(r.ObjectMeta),
-			base64.StdEncoding.EncodeToString(stored)))
+		secret := secretOf(t, r, manifest)
+		a.Put(string(asJSON(secret)))
+		if r, _, _ = shopWeb.parseRevision(secret); r.managed() {
+			rec.Revisions, rec.Latest = append(rec.Revisions, r.fingerprint()), r.number()
+			a.Put(fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, data: {record.json: %q}, metadata: {namespace: kube-system,
+ name: kubewright-release-shop.web, labels: {kubewright.dev/release-record: shop.web}}}`, asJSON(rec)))
+		}
 	}
 }
 
@@ -43,15 +43,16 @@ func TestRemovedSelects(t *testing.T) {
 		{"deployed?", nil, "", 1},
 		{"superseded deployed", map[string]string{"web": "shop"}, "", 1},
 		{"deployed", map[string]string{"web": ""}, "", 1},
-		{"superseded deployed?", nil, "", 2},
-		{"superseded uninstalling", map[string]string{"db": ""}, "no longer in the cluster file", 3},
-		{"deployed", map[string]string{"web": "store"}, "installed anew in store", 3},
+		{"superseded deployed?", nil, "handed over", 4},
+		{"superseded uninstalling", map[string]string{"db": ""}, "no longer in the cluster file", 4},
+		{"deployed", map[string]string{"web": "store"}, "installed anew in store", 4},
 	} {
 		a, env, api := kubeapitest.Start(t)
 		putRelease(t, a, c.revisions, "")
 		r := Removed{Runner: Runner{API: api}, Keep: c.keep, Spare: &files.Program{}}
 		o, err := r.Observe(t.Context(), env)
-		if err != nil || len(r.Diff(o)) != min(1, len(c.why)) || !strings.Contains(o.Warning, c.why) {
+		if err != nil || len(r.Diff(o)) != min(1, len(c.why)) || !strings.Contains(fmt.Sprint(r.Diff(o)), c.why) ||
+			strings.Contains(o.Warning, "will be uninstalled") != (c.why != "" && c.keep != nil) {
 			t.Errorf("%q with %v: got %v, %q, %v", c.revisions, c.keep, r.Diff(o), o.Warning, err)
 		}
 		if requests := a.Requests(); len(requests) != c.requests {
@@ -72,16 +73,24 @@ func TestRemovedWarnsAboutData(t *testing.T) {
 			"[{metadata: {name: d}}], persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}}}",
 		"{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: as.example.com}}",
 	}, "\n---\n"))
-	for _, name := range []string{"d-db-0", "d-db-other-0", "d-cache-0"} {
+	a.Put("{apiVersion: apps/v1, kind: StatefulSet, metadata: {namespace: shop, name: cache}, spec: {" +
+		"volumeClaimTemplates: [{metadata: {name: d}}], persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}}}")
+	for _, name := range []string{"files", "kept", "d-db-0", "d-db-other-0", "d-cache-0"} {
 		a.Put("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {namespace: shop, name: " + name + "}}")
 	}
 	o, err := Removed{Runner: Runner{API: api}, Spare: &files.Program{}}.Observe(t.Context(), env)
 	want := "release shop/web will be uninstalled (no longer in the cluster file); this deletes " +
-		"PersistentVolumeClaim shop/files, PersistentVolumeClaim shop/d-cache-0, " +
+		"PersistentVolumeClaim shop/d-cache-0 (not bound to a volume), " +
+		"PersistentVolumeClaim shop/files (not bound to a volume), " +
 		"CustomResourceDefinition as.example.com with all its objects; " +
 		"this leaves PersistentVolumeClaim shop/kept, PersistentVolumeClaim shop/d-db-0"
 	if err != nil || o.Warning != want {
 		t.Errorf("got %q, %v\nwant %q", o.Warning, err, want)
+	}
+	subjects := []resource.Subject{{Kind: resource.SubjectCRD, Name: "as.example.com"},
+		{Kind: resource.SubjectChart, Name: "web"}}
+	if changes := (Removed{}).Diff(o); len(changes) != 1 || !slices.Equal(changes[0].Removes, subjects) {
+		t.Errorf("got %#v, want the removal of %v", changes, subjects)
 	}
 }
 

@@ -72,7 +72,7 @@ func (s server) plan(t *testing.T, r resource.Resource) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := o.Blocked + o.Warning + o.Note
+	text := o.Blocked + o.Warning + o.Note + o.Remedy
 	for _, c := range r.Diff(o) {
 		text += "\n" + c.String() + strings.Join(c.Lines, "\n")
 	}

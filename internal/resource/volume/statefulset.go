@@ -90,9 +90,14 @@ func setsThatDeleteClaims(ctx context.Context, c *kube.Client, namespace string)
 	return sets, err
 }
 
-// ClaimsOf returns the object itself if it is a claim, and its existing claims if it is a StatefulSet.
+// ClaimsOf returns the existing claims that an object declares: the claim itself, or those of a StatefulSet.
 func ClaimsOf(ctx context.Context, c *kube.Client, object *unstructured.Unstructured) ([]kube.Ref, error) {
 	if r := kube.RefOf(object); r == claimRef(r.Namespace, r.Name) {
+		if _, err := c.Get(ctx, r); kube.IsNotFound(err) {
+			return nil, nil
+		} else if err != nil {
+			return nil, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", r, err))
+		}
 		return []kube.Ref{r}, nil
 	}
 	if set, ok := asSet(object); ok {

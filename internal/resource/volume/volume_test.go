@@ -27,8 +27,8 @@ func start(t *testing.T) (*kubetest.API, *resource.Env, *kube.Client) {
 	a, env, api := kubeapitest.Start(t)
 	const config, database = "{apiVersion: v1, kind: ConfigMap, name: config}", "{apiVersion: a.io/v1, kind: DB, name: db}"
 	for _, c := range [][3]string{
-		{"shop", "plain"}, {"shop", "d-cache-0"}, {"shop", "d-cache-1"}, {"shop", "d-cache-other-0"}, {"shop", "d-safe-0"},
-		{"shop", "chained", config},
+		{"shop", "plain"}, {"shop", "d-cache-0"}, {"shop", "d-cache-1"}, {"shop", "d-cache-other-0"},
+		{"shop", "d-safe-0"}, {"shop", "chained", config},
 		{"shop", "odd", "{apiVersion: v1, kind: Secret, name: a/b}, {apiVersion: no.io/v1, kind: Gone, name: a}"},
 		{"team", "elsewhere", config},
 	} {
@@ -131,7 +131,8 @@ func TestUnreadableOwnerRetainsInsteadOfBlocking(t *testing.T) {
 
 func TestFindNamesVolumesAndCommandsWithoutWriting(t *testing.T) {
 	_, _, c := start(t)
-	claims, err := Find(t.Context(), c, []kube.Ref{claimRef("shop", "plain"), claimRef("copy", "plain"), volumeRef("odd")})
+	claims, err := Find(t.Context(), c, []kube.Ref{claimRef("shop", "plain"), claimRef("copy", "plain"),
+		volumeRef("odd")})
 	const want = "PersistentVolumeClaim copy/plain (not bound to a volume), " +
 		"PersistentVolumeClaim shop/plain (its data stays in PersistentVolume plain), " +
 		`PersistentVolume odd (its data stays on the storage)

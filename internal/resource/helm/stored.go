@@ -1,0 +1,181 @@
+package helm
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// storedRelease holds the fields of a revision's content that Kubewright reads. It contains secrets.
+type storedRelease struct {
+	Entry
+	Number int `json:"version"`
+	Info   struct {
+		Description   string      `json:"description"`
+		FirstDeployed metav1.Time `json:"first_deployed"`
+	} `json:"info"`
+	Chart struct {
+		Metadata metadata       `json:"metadata"`
+		Defaults map[string]any `json:"values"`
+	} `json:"chart"`
+	Values   map[string]any `json:"config"`
+	Manifest string         `json:"manifest"`
+	Hooks    []struct {
+		Name           string   `json:"name"`
+		Kind           string   `json:"kind"`
+		Events         []string `json:"events"`
+		Weight         int      `json:"weight"`
+		DeletePolicies []string `json:"delete_policies"`
+		Path           string   `json:"path"`
+		Manifest       string   `json:"manifest"`
+		LastRun        struct {
+			Phase string `json:"phase"`
+		} `json:"last_run"`
+	} `json:"hooks"`
+	// otherValues holds the values of the other revisions that live objects may contain. Only readBase sets it.
+	otherValues []map[string]any
+}
+
+// redactor returns a redactor for the revision's values.
+func (s storedRelease) redactor() redactor { return newRedactor(s.Chart.Defaults, s.Values) }
+
+// digest identifies the fields that determine what Helm creates and deletes. It omits those that Helm updates, such as
+// the status. Records depend on it, so it must never change.
+func (s storedRelease) digest() string {
+	var hooks []string
+	for _, h := range s.Hooks {
+		if len(h.DeletePolicies) == 0 { // Helm stores this default when it runs the hook
+			h.DeletePolicies = []string{"before-hook-creation"}
+		}
+		hooks = append(hooks, string(asJSON([]any{h.Name, h.Kind, h.Events, h.Weight, h.DeletePolicies, h.Manifest})))
+	}
+	slices.Sort(hooks) // "helm test --filter" reorders them
+	return resource.DigestOf(asJSON([]any{s.Namespace, s.Name, s.Number, s.Manifest, hooks}))
+}
+
+// readStored reads the content of a revision. It fails if the content has changed since the revision was listed.
+func readStored(ctx context.Context, c *kube.Client, r revision) (stored storedRelease, err error) {
+	if err = readContent(ctx, c, r, &stored); err == nil && stored.digest() != r.digest {
+		return storedRelease{}, r.changed()
+	}
+	return stored, err
+}
+
+// readBase reads the content of the upgrade base, which is empty if there is none. It adds the values of the other
+// revisions since the last success, because a failed revision may have changed some objects.
+func readBase(ctx context.Context, c *kube.Client, h history) (stored storedRelease, err error) {
+	base, found := h.upgradeBase()
+	if found {
+		if stored, err = readStored(ctx, c, base); err != nil {
+			return storedRelease{}, err
+		}
+	}
+	success, _ := h.lastSuccess()
+	for _, r := range h {
+		if r.number() < success.number() || r.Name == base.Name {
+			continue
+		}
+		other, err := readStored(ctx, c, r)
+		if err != nil {
+			return storedRelease{}, err
+		}
+		stored.otherValues = append(stored.otherValues, other.Values)
+	}
+	return stored, nil
+}
+
+func readContent(ctx context.Context, c *kube.Client, r revision, into any) error {
+	s, err := c.Secret(ctx, r.Namespace, r.Name)
+	if err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", r.ref(), err))
+	}
+	if err := decodeContent(s.Data["release"], into); err != nil {
+		return fmt.Errorf("%s is not a valid Helm release: %w", r.ref(), err)
+	}
+	return nil
+}
+
+// decodeContent decodes Helm's storage format, which is gzipped JSON in Base64.
+func decodeContent(stored []byte, into any) error {
+	z, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(stored)))
+	if err != nil {
+		return err
+	}
+	return json.NewDecoder(io.LimitReader(z, maxUnpacked)).Decode(into)
+}
+
+func encodeContent(content any) ([]byte, error) {
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // the level is valid
+	if err := json.NewEncoder(z).Encode(content); err != nil {
+		return nil, err
+	}
+	err := z.Close()
+	return base64.StdEncoding.AppendEncode(nil, b.Bytes()), err
+}
+
+// edit describes a change to a stored revision. Zero fields are left unchanged.
+type edit struct {
+	labels map[string]string
+	// failure marks the revision as failed, for this reason.
+	failure  string
+	manifest *string
+}
+
+// editRevision changes a stored revision, and records its new content. It fails if the revision has changed since it
+// was listed.
+func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revision, e edit) error {
+	var content, info map[string]json.RawMessage // raw, so that all other fields are preserved exactly
+	if err := readContent(ctx, c, r, &content); err != nil {
+		return err
+	}
+	if json.Unmarshal(content["info"], &info) != nil || info == nil {
+		return fmt.Errorf("%s is not a valid Helm release: it has no status", r.ref())
+	}
+	labels := with(nil, e.labels)
+	if e.failure != "" {
+		labels["status"], info["status"], info["description"] = string(failed), asJSON(failed), asJSON(e.failure)
+		content["info"] = asJSON(info)
+	}
+	if e.manifest != nil {
+		edited, err := readStored(ctx, c, r)
+		if err != nil {
+			return err
+		}
+		if edited.Manifest != *e.manifest {
+			edited.Manifest = *e.manifest
+			if err := s.add(ctx, c, revision{r.ObjectMeta, edited.digest()}); err != nil {
+				return err
+			}
+		}
+		content["manifest"] = asJSON(*e.manifest)
+	}
+	stored, err := encodeContent(content)
+	if err == nil {
+		_, err = c.Patch(ctx, r.ref(), types.MergePatchType, asJSON(map[string]any{
+			"metadata": map[string]any{"resourceVersion": r.ResourceVersion, "labels": labels},
+			"data":     map[string][]byte{"release": stored}}))
+	}
+	if err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("updating %s: %w", r.ref(), err))
+	}
+	return nil
+}
+
+// asJSON encodes strings, maps and decoded JSON, which cannot fail.
+func asJSON(v any) json.RawMessage {
+	b, _ := json.Marshal(v)
+	return b
+}
