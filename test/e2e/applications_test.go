@@ -37,7 +37,9 @@ func TestApplications(t *testing.T) {
 	}
 	a.runParts(t, part{"host ports", a.serveOnHostPorts}, part{"manifests", a.changeManifests},
 		part{"broken manifests", a.breakManifests}, part{"public chart", a.usePublicChart},
-		part{"killed hook", a.killDuringHook}, part{"add-ons off", a.turnAddonsOff})
+		part{"killed hook", a.killDuringHook},
+		part{"cloned release", a.cloneRelease}, part{"forgotten chart", a.forgetChart},
+		part{"add-ons off", a.turnAddonsOff})
 }
 
 // declare writes the cluster file with the add-ons and the given manifests and charts.
