@@ -73,7 +73,7 @@ func TestDemo(t *testing.T) {
 		case strings.Contains(hint, " ssh "):
 			answer = "exit\n"
 		case strings.Contains(hint, " reset "):
-			answer = "y\n"
+			answer = "demo\nno\n" // the cluster name, and no download of a backup
 		}
 		// script(1) provides the terminal.
 		shell := exec.Command("script", "--quiet", "--return", "--command", exports+hint, "/dev/null")

@@ -369,6 +369,7 @@ func (o operator) clusterDrift(t *testing.T) {
 	p := o.plan(t)
 	want := []string{
 		"m1 object ConfigMap kube-system/kube-proxy", "m1 object Deployment kube-system/coredns",
+		"m1 objects dns", // records the UID of the new Deployment
 		"m2 file /etc/kubernetes/manifests/kube-apiserver.yaml", "m3 kubeconfig /etc/kubernetes/scheduler.conf",
 		"m3 pod-restart kube-scheduler",
 	}
