@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // RootMoved moves containerd's data to a new root directory. If containerd were simply restarted with an empty root, it
@@ -30,8 +31,23 @@ type RootMoved struct {
 // allows moving back to the former root.
 const spareMarker = "/kubewright-spare-copy"
 
-func markSpare(env *resource.Env, dir string) error {
-	return env.Files.Write(dir+spareMarker, resource.Attributes{Mode: 0o600}, strings.NewReader(""))
+// The contents of spareMarker.
+const (
+	formerRoot     = ""
+	unfinishedCopy = "unfinished\n"
+)
+
+func markSpare(env *resource.Env, dir, content string) error {
+	return env.Files.Write(dir+spareMarker, resource.Attributes{Mode: 0o600}, strings.NewReader(content))
+}
+
+// isSpare reports whether a move may empty dir. A former root may also hold the user's data, which is still in use.
+func isSpare(env *resource.Env, dir string) bool {
+	marker, unmarked := resource.ReadFile(env, dir+spareMarker)
+	names, err := env.Files.List(dir)
+	root := files.Directory{Path: dir, Mode: 0o700}
+	foreign := func(name string) bool { return name != "lost+found" && !root.Purges(name) }
+	return unmarked == nil && err == nil && (string(marker) == unfinishedCopy || !slices.ContainsFunc(names, foreign))
 }
 
 // ID returns the same ID on every host.
@@ -53,9 +69,8 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return o, err
 	}
-	_, unmarked := env.Files.Stat(r.To + spareMarker)
 	// Emptying a former root that contains the current one would delete the live data.
-	if taken && unmarked != nil || isWithin(r.To, from) || isWithin(from, r.To) {
+	if taken && !isSpare(env, r.To) || isWithin(r.To, from) || isWithin(from, r.To) {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
@@ -143,7 +158,7 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 	if used, err := holdsData(env, from+"/io.containerd.snapshotter.v1.overlayfs/snapshots"); err != nil || !used {
 		return err
 	}
-	if err := markSpare(env, r.To); err != nil {
+	if err := markSpare(env, r.To, unfinishedCopy); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, env.Files.Clear(r.To)) }()
@@ -163,7 +178,7 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 
 // move copies the data of the stopped runtime and switches the configuration to the copy.
 func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) error {
-	if err := markSpare(env, r.To); err != nil {
+	if err := markSpare(env, r.To, unfinishedCopy); err != nil {
 		return err
 	}
 	env.ReportProgress("copying " + from + " to " + r.To)
@@ -182,5 +197,5 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
 		return err
 	}
-	return errors.Join(env.Files.Remove(r.To+spareMarker), markSpare(env, from))
+	return errors.Join(env.Files.Remove(r.To+spareMarker), markSpare(env, from, formerRoot))
 }

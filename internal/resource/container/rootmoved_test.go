@@ -34,7 +34,11 @@ func TestRootMoves(t *testing.T) {
 	}{
 		{name: "to a new disk", to: "/new", size: "1", root: "/new"},
 		{name: "after an interruption", to: "/new", size: "1", root: "/new",
-			there: map[string]string{"/new/half": "", "/new/kubewright-spare-copy": ""}},
+			there: map[string]string{"/new/half": "", "/new/kubewright-spare-copy": "unfinished\n"}},
+		{name: "after an interruption of an earlier release", to: "/new", size: "1", root: "/new",
+			there: map[string]string{"/new/tmpmounts/half": "", "/new/kubewright-spare-copy": ""}},
+		{name: "to a former root with the user's data", to: "/new", size: "1", err: "must be an empty directory",
+			root: "/old", podsStay: true, there: map[string]string{"/new/pv/data": "", "/new/kubewright-spare-copy": ""}},
 		{name: "to a non-empty directory", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
 			err: "must be an empty directory", root: "/old", podsStay: true},
 		{name: "into itself", to: "/old/in", size: "1", err: "outside /old", root: "/old", podsStay: true},
@@ -54,7 +58,8 @@ func TestRootMoves(t *testing.T) {
 			env.Measure = fakeDisk{size: c.disk}
 			m.SetProgram("cp", prints(""))
 			m.SetProgram("sync", prints(""))
-			resourcetest.All(resourcetest.Write("/old/meta.db", ""), resourcetest.Write(c.to+"/lost+found/x", ""),
+			resourcetest.All(resourcetest.Write("/old/io.containerd.metadata.v1.bolt/meta.db", ""),
+				resourcetest.Write(c.to+"/lost+found/x", ""),
 				resourcetest.Write(container.ConfigPath, "# Kubewright wrote this\nroot = \"/old\"\n"))(t, m, env)
 			for path, content := range c.there {
 				resourcetest.Write(path, content)(t, m, env)
