@@ -28,6 +28,8 @@ type Info struct {
 	Host string    `json:"host"`
 	// Manual is true if a user requested the backup, and false if it was scheduled.
 	Manual bool `json:"manual,omitempty"`
+	// BeforeRemoval marks a manual backup that apply took before it removed something.
+	BeforeRemoval bool `json:"beforeRemoval,omitempty"`
 	// Kubernetes and Etcd are the versions that the cluster was running: "v1.37.1", "3.7.3".
 	Kubernetes string `json:"kubernetes"`
 	Etcd       string `json:"etcd"`
@@ -53,6 +55,16 @@ type Info struct {
 	Signer    Signer `json:"signer,omitempty"`
 	Signature []byte `json:"signature,omitempty"`
 }
+
+// Occasion is the reason for taking a backup.
+type Occasion int
+
+// Each occasion has its own retention.
+const (
+	Scheduled Occasion = iota
+	Requested
+	BeforeRemoval
+)
 
 // Keys holds the paths of the key files on control plane nodes.
 type Keys struct {

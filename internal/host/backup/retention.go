@@ -36,7 +36,9 @@ func (r Retention) Expired(all []Info) []Info {
 	of(r.Hourly, any, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
 	of(r.Daily, any, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
 	of(r.Weekly, any, func(i Info) string { year, week := i.Time.UTC().ISOWeek(); return fmt.Sprint(year, week) })
-	of(manualBackupsKept, func(i Info) bool { return i.Manual }, each)
+	of(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, each)
+	// A script that retries a failing removal must not push out the user's backups.
+	of(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, each)
 	of(1, any, each)
 	of(1, Info.Good, each)
 	var expired []Info

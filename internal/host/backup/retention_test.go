@@ -92,3 +92,14 @@ func missing(r Retention, all, kept []Info) string {
 	}
 	return ""
 }
+
+func TestBackupsBeforeRemovalsDoNotReplaceManualOnes(t *testing.T) {
+	all := []Info{{Name: "manual", Manual: true}}
+	for i := range int64(manualBackupsKept + 1) {
+		all = append(all, Info{Name: fmt.Sprint("removal ", i), Time: time.Unix(i, 0), Manual: true,
+			BeforeRemoval: true})
+	}
+	if got := (Retention{}).Expired(all); len(got) != 1 || got[0].Name != "removal 0" {
+		t.Errorf("want only the oldest backup before a removal to expire, got %+v", got)
+	}
+}

@@ -53,19 +53,19 @@ func (h Host) say(format string, args ...any) {
 
 // Take takes a backup that consists of an etcd snapshot, from a member whose data is consistent with the majority, and
 // this host's keys. It saves the backup in the host's directory and copies it to each store that lacks a recent one, or
-// to all stores if manual is true. The outcome, including any failure, is written to the host's Record. If only copying
+// to all stores unless scheduled. The outcome, including any failure, is written to the host's Record. If only copying
 // failed, the error is an UncopiedError.
-func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
+func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if _, err := os.Stat(h.Restoring); err == nil {
 		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
 	}
 	run, taken, copies := Run{Time: time.Now()}, false, map[string]Run{}
 	patience := etcdStartTimeout
-	if manual {
+	if occasion != Scheduled {
 		patience = 0
 	}
 	info, err := h.withLock(ctx, patience, func(ctx context.Context) (info Info, err error) {
-		info, run.Warning, err = h.take(ctx, manual)
+		info, run.Warning, err = h.take(ctx, occasion)
 		run.Backup = info.Name
 		taken = err == nil
 		if err != nil {
@@ -147,7 +147,7 @@ func (h Host) updateRecord(change func(*Record)) error {
 }
 
 // take creates the backup in the host's directory. The caller must hold the backup lock.
-func (h Host) take(ctx context.Context, manual bool) (info Info, warning string, err error) {
+func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning string, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
 		return info, "", err
@@ -167,7 +167,7 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 	if err := h.prune(ctx, Directory(h.Directory)); err != nil {
 		return info, warning, err
 	}
-	info = h.newInfo(manual, marker, from)
+	info = h.newInfo(occasion, marker, from)
 	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(from.Size)), from.URL)
 	if err := etcd.Snapshot(ctx, config, from.URL, func(size int64, state io.Reader) error {
 		info.State = size
@@ -215,12 +215,12 @@ func (h Host) clusterID() string {
 	return id.Cluster
 }
 
-func (h Host) newInfo(manual bool, marker string, from etcd.Progress) Info {
+func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info {
 	now := time.Now().UTC().Truncate(time.Second)
 	return Info{
 		ClusterID: h.clusterID(), Services: h.Services, Keys: h.Keys,
 		Format: Format, Name: backupName(h.Cluster, h.Settings.Host, now), Cluster: h.Cluster, Time: now,
-		Host: h.Settings.Host, Manual: manual,
+		Host: h.Settings.Host, Manual: occasion != Scheduled, BeforeRemoval: occasion == BeforeRemoval,
 		Kubernetes: h.Kubernetes, Etcd: from.Version, Revision: from.Revision, Marker: marker, Recipients: h.Recipients,
 	}
 }

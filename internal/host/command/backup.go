@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/kubewright/kubewright/internal/host/backup"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -14,7 +15,7 @@ func takeBackup(ctx context.Context, _ []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.Take(ctx, false)
+	_, err = h.Take(ctx, backup.Scheduled)
 	return err
 }
 

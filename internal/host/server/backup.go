@@ -47,7 +47,7 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: h.Directory}); err != nil {
 			return explainError(err)
 		}
-		info, err := h.Take(ctx, true)
+		info, err := h.Take(ctx, backup.Requested)
 		if errors.As(err, &backup.UncopiedError{}) {
 			return send(protocol.BackupReply{Info: &info, Uncopied: err.Error()})
 		}

@@ -70,7 +70,7 @@ func (b BackupBefore) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
-	info, err := takeBackup(ctx, env, host)
+	info, err := takeBackup(ctx, env, host, backup.Requested)
 	if err != nil {
 		return err
 	}

@@ -48,14 +48,14 @@ func (BackupTaken) Diff(o resource.Observed) []resource.Change {
 func (BackupTaken) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	host, err := BackupHost(env.ReportProgress)
 	if err == nil {
-		_, err = takeBackup(ctx, env, host)
+		_, err = takeBackup(ctx, env, host, backup.BeforeRemoval)
 	}
 	return err
 }
 
 // takeBackup takes a manual backup. It succeeds if the host has the backup, even if copying it to a store failed.
-func takeBackup(ctx context.Context, env *resource.Env, host backup.Host) (backup.Info, error) {
-	info, err := host.Take(ctx, true)
+func takeBackup(ctx context.Context, env *resource.Env, host backup.Host, why backup.Occasion) (backup.Info, error) {
+	info, err := host.Take(ctx, why)
 	if errors.As(err, &backup.UncopiedError{}) {
 		env.ReportProgress(err.Error())
 	} else if err != nil {
