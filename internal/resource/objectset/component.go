@@ -65,8 +65,16 @@ type Recorded struct {
 // ID is named after the component.
 func (k Recorded) ID() resource.ID { return resource.ID{Kind: "object-record", Name: k.Component.Name} }
 
-// Observe returns Absent, with the record to write, if a declared object is unknown. The repair of an object that is
-// recorded or inherited therefore never depends on writing a ConfigMap, which a broken webhook could reject.
+// refusal returns the reason why a component's record cannot be written now, or nil. Such a write is postponed, because
+// a webhook that rejects it may need the component, or a chart that waits for the component, in order to recover.
+func (o owner) refusal(ctx context.Context, api kubeapi.API, c *kube.Client, r record) *kube.Refusal {
+	if !o.isComponent() || api.New || !r.exists() {
+		return nil
+	}
+	return o.Store.Refusal(ctx, c, o.Name, r)
+}
+
+// Observe returns Absent, with the record to write, if a declared object is unknown.
 func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := k.Open(ctx, env)
 	if k.NotCreatedYet(err) {
@@ -84,7 +92,7 @@ func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	if !s.stored.exists() {
 		known = len(k.Component.Inherited)
 	}
-	if len(s.current.Members) > known {
+	if len(s.current.Members) > known && s.owner.refusal(ctx, k.API, c, s.current) == nil {
 		return resource.Observed{State: resource.Absent}.WithDetails(s.current), nil
 	}
 	return resource.Observed{State: resource.Present}, err

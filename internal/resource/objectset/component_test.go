@@ -168,3 +168,20 @@ func TestRequestsOfAComponent(t *testing.T) {
 		t.Errorf("requests of an empty plan = %q; want one list of records and one of accounts", r)
 	}
 }
+
+func TestDeadWebhookPostponesOnlyTheRecord(t *testing.T) {
+	f := newFixture(t)
+	record := ownership.Components.Ref("x")
+	kubeapitest.AddDeadWebhook(f.server, record.Name)
+	if err := f.try("a"); err != nil {
+		t.Fatal(err)
+	}
+	f.wantAccounts("a")
+	if o, err := f.resources("a")[2].Observe(t.Context(), f.env); !strings.Contains(o.Warning, "dead.example.com") {
+		t.Errorf("the warning %q does not name the webhook: %v", o.Warning, err)
+	}
+	f.server.SetFailure(nil)
+	f.apply("a")
+	f.apply()
+	f.wantAccounts("")
+}

@@ -66,7 +66,7 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 	var w work
 	var warnings []string
 	for _, s := range sets {
-		members, deletions := s.current.Members, len(w.Delete)
+		members := s.current.Members
 		decisions := make([]decision, len(members))
 		err := concurrently(len(members), func(i int) (err error) {
 			if decisions[i], err = s.decide(ctx, c, members[i]); err != nil {
@@ -80,7 +80,15 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 		if err != nil {
 			return resource.Observed{}, err
 		}
-		if w.add(s, decisions); len(w.Delete) > deletions && s.warning != "" {
+		before := w
+		if onlyRecord := w.add(s, decisions); onlyRecord {
+			if refusal := s.owner.refusal(ctx, p.API, c, w.Write[len(w.Write)-1].Record); refusal != nil {
+				w = before
+				warnings = append(warnings, fmt.Sprintf("the record of %s is not updated, because it is rejected by %s",
+					s.owner, refusal.By()))
+			}
+		}
+		if len(w.Delete) > len(before.Delete) && s.warning != "" {
 			warnings = append(warnings, s.warning)
 		}
 	}
@@ -102,8 +110,9 @@ func (o owner) readError(r kube.Ref, err error) error {
 	return errors.New(kube.OneLine(err.Error()))
 }
 
-// add adds the work for a set, given the decision for each of its current members.
-func (w *work) add(s set, decisions []decision) {
+// add adds the work for a set, given the decision for each of its current members. It reports whether the
+// record changes although no object does.
+func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 	final, shown := s.current, len(w.Changes)
 	final.Members = nil
 	for i, d := range decisions {
@@ -128,11 +137,13 @@ func (w *work) add(s set, decisions []decision) {
 		final, change.Old, change.New = record{}, "present", "absent"
 	}
 	if final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members) {
-		return
+		return false
 	}
-	if w.Write = append(w.Write, ownedRecord{s.owner, final}); len(w.Changes) == shown {
+	w.Write, onlyRecord = append(w.Write, ownedRecord{s.owner, final}), len(w.Changes) == shown
+	if onlyRecord {
 		w.Changes = append(w.Changes, change)
 	}
+	return onlyRecord
 }
 
 // deletion describes the deletion of one of the set's objects.

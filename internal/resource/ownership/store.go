@@ -97,6 +97,15 @@ func (s Store) List(ctx context.Context, memo *resource.Memo, c *kube.Client) (m
 
 // Write creates or replaces a record. The record must encode as a JSON object with the field "version".
 func (s Store) Write(ctx context.Context, c *kube.Client, name string, record any) error {
+	return s.write(ctx, c, name, record, false)
+}
+
+// Refusal returns the reason why admission control would reject a Write, or nil. Write itself reports other errors.
+func (s Store) Refusal(ctx context.Context, c *kube.Client, name string, record any) *kube.Refusal {
+	return kube.RefusalOf(s.write(ctx, c, name, record, true))
+}
+
+func (s Store) write(ctx context.Context, c *kube.Client, name string, record any, dryRun bool) error {
 	ref := s.Ref(name)
 	text, err := json.Marshal(record)
 	if err != nil {
@@ -108,7 +117,7 @@ func (s Store) Write(ctx context.Context, c *kube.Client, name string, record an
 			s.label(): labelValue(name), kubeapi.ManagedByLabel: kubeapi.ManagedBy,
 		}},
 		"data": map[string]any{dataKey: string(text)},
-	}}, false)
+	}}, dryRun)
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("writing %s: %w", ref, err))
 	}
