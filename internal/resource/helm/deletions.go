@@ -135,6 +135,24 @@ func removedCRDs(deleted ...kube.Ref) (crds []resource.Subject) {
 	return crds
 }
 
+// holdsObjects reports whether deleting an object also deletes the users' objects in it, or of its kind.
+func holdsObjects(r kube.Ref) bool { return r.Kind == crdKind || r.Kind == "Namespace" }
+
+// checkPlanned refuses to drop an object that holds others, unless the plan showed it. A plan without a preview shows
+// no deletions, and therefore leads to no backup.
+func (r Release) checkPlanned(dropped []kube.Ref) error {
+	for _, ref := range dropped {
+		name := kube.OneLine(ref.String())
+		if r.Planned != nil && holdsObjects(ref) &&
+			!slices.ContainsFunc(r.Planned, func(c resource.Change) bool { return c.What == name }) {
+			return resource.BlockedError{Reason: fmt.Sprintf("chart %s was not upgraded, because that deletes %s with "+
+				"all its objects, which the plan could not show. Run \"kubewright apply\" again to review it", r.Name,
+				name)}
+		}
+	}
+	return nil
+}
+
 // describeLoss names the deleted objects that hold data, or returns "" if there are none.
 func describeLoss(deleted []kube.Ref, claims volume.Claims) string {
 	var lost []string
@@ -142,7 +160,7 @@ func describeLoss(deleted []kube.Ref, claims volume.Claims) string {
 		lost = append(lost, claims.String())
 	}
 	for _, r := range deleted {
-		if r.Kind == crdKind || r.Kind == "Namespace" {
+		if holdsObjects(r) {
 			lost = append(lost, kube.OneLine(r.String())+" with all its objects")
 		}
 	}

@@ -50,6 +50,9 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		if err != nil {
 			return err
 		}
+		if err := r.checkPlanned(deleted.dropped); err != nil {
+			return err
+		}
 		return volume.Retain(ctx, env, c, deleted.all)
 	}
 	if a == install {

@@ -137,3 +137,37 @@ func (s server) retainedVolumes(t *testing.T) {
 		s.follow(t, printed, "To delete that volume") // while the volume is bound, this only restores the policy
 	}
 }
+
+func (s server) unplannedDeletion(t *testing.T) {
+	r, files := s.release(t, ""), chartFiles()
+	files["templates/namespace.yaml"] = "{{ if not .Values.drop }}\n" +
+		"{apiVersion: v1, kind: Namespace, metadata: {name: tenant}}\n{{ end }}"
+	r.Archive = helm.Pack(t, files)
+	s.apply(t, r)
+	r.Values = []byte(`{"drop": true}`)
+	contains(t, r.Bound(nil).Apply(t.Context(), s.env, resource.Observed{}), "deletes Namespace tenant")
+	contains(t, s.run(t, "kubectl get namespace tenant"), "Active")
+
+	o, err := r.Observe(t.Context(), s.env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.apply(t, r.Bound(r.Diff(o)))
+	contains(t, s.run(t, "kubectl get namespace tenant"), "Terminating")
+}
+
+func (s server) deleteHook(t *testing.T) {
+	r, files := s.release(t, ""), chartFiles()
+	files["templates/claim.yaml"] = claim("kept", "{helm.sh/resource-policy: keep}")
+	files["templates/cleanup.yaml"] = `{apiVersion: v1, kind: ConfigMap,
+ metadata: {name: cleanup, annotations: {helm.sh/hook: post-delete}}}`
+	r.Archive = helm.Pack(t, files)
+	s.apply(t, r)
+	s.create(t, "deletehook", `{apiVersion: v1, kind: PersistentVolume, metadata: {name: kept}, spec: {
+ capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], csi: {driver: example.com, volumeHandle: kept},
+ persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: deletehook, name: kept}}}`)
+	s.run(t, `kubectl --namespace deletehook patch pvc kept -p {"spec":{"volumeName":"kept"}}`)
+	contains(t, s.plan(t, s.removal(t, r)), "hooks may delete claims")
+	s.apply(t, s.removal(t, r))
+	contains(t, s.run(t, "kubectl get pv kept"), "Retain")
+}

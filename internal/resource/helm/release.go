@@ -38,6 +38,14 @@ type Release struct {
 	Timeout time.Duration `json:"timeout"`
 	// Others lists the other charts in the cluster file.
 	Others []string `json:"others,omitempty"`
+	// Planned holds the changes that the plan showed, or is nil if there was no plan.
+	Planned []resource.Change `json:"planned,omitzero"`
+}
+
+// Bound returns a copy that deletes a CustomResourceDefinition or a Namespace only if the plan showed it.
+func (r Release) Bound(planned []resource.Change) resource.Resource {
+	r.Planned = append([]resource.Change{}, planned...)
+	return r
 }
 
 // ID is named after the namespace and the release: "default/web".

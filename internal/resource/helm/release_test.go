@@ -136,6 +136,8 @@ func TestRealHelm(t *testing.T) {
 		{"cloned", server.clonedNamespace},
 		{"rollback", server.manualRollback},
 		{"inherited", server.inheritedRelease},
+		{"unplanned", server.unplannedDeletion},
+		{"deletehook", server.deleteHook},
 		{"volumes", server.retainedVolumes},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(s, t) })

@@ -172,15 +172,22 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 		warning += "; this deletes " + lost
 	}
 	if len(left) > 0 {
-		warning += "; this leaves " + words.Join(left, maxLosses)
+		var names []string
+		for _, ref := range left {
+			names = append(names, ref.String())
+		}
+		warning += "; this leaves " + words.Join(names, maxLosses)
+		if release.stored.hasDeleteHooks() {
+			warning += " (volumes are set to Retain, because the release's hooks may delete claims)"
+		}
 	}
 	o.changes = append(o.changes, change)
 	o.warn(warning, "To keep a release, restore its entry in the cluster file", claims.Remedy())
 	return nil
 }
 
-// claimsExcept names the release's claims that are not among the given ones.
-func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.Claims) (names []string, err error) {
+// claimsExcept returns the release's claims that are not among the given ones.
+func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.Claims) (refs []kube.Ref, err error) {
 	objects, err := o.locate(ctx, c, o.stored.Manifest)
 	for _, each := range objects {
 		claims, err := volume.ClaimsOf(ctx, c, each.Unstructured)
@@ -189,12 +196,15 @@ func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.
 		}
 		for _, ref := range claims {
 			if !slices.ContainsFunc(except, func(c volume.Claim) bool { return c.Ref() == ref }) {
-				names = append(names, ref.String())
+				refs = append(refs, ref)
 			}
 		}
 	}
-	return names, err
+	return refs, err
 }
+
+// hasDeleteHooks reports whether an uninstall runs hooks, whose Jobs often delete the claims of StatefulSets.
+func (s storedRelease) hasDeleteHooks() bool { return len(s.hookManifests("delete")) > 0 }
 
 // Diff lists the releases to uninstall.
 func (Removed) Diff(o resource.Observed) []resource.Change {
@@ -259,6 +269,13 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	deleted, err := e.deletedByUninstall(ctx, c, stored)
 	if err != nil {
 		return err
+	}
+	if stored.hasDeleteHooks() {
+		claims, err := orphan{e, stored}.claimsExcept(ctx, c, nil)
+		if err != nil {
+			return err
+		}
+		deleted = append(deleted, claims...)
 	}
 	if err := volume.Retain(ctx, env, c, deleted); err != nil {
 		return err
