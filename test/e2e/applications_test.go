@@ -39,6 +39,8 @@ func TestApplications(t *testing.T) {
 		part{"broken manifests", a.breakManifests}, part{"public chart", a.usePublicChart},
 		part{"killed hook", a.killDuringHook},
 		part{"cloned release", a.cloneRelease}, part{"forgotten chart", a.forgetChart},
+		part{"empty manifest file", a.emptyManifestFile}, part{"copied ConfigMap", a.copyCoreDNSConfig},
+		part{"deletion protection", a.removeWhileProtected}, part{"copied file", a.refuseCopiedFile},
 		part{"add-ons off", a.turnAddonsOff})
 }
 

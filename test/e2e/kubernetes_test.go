@@ -146,6 +146,7 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 	o.runClusterCommands(t)
 	o.checkKubeadm(t)
 	o.clusterDrift(t)
+	o.resetLiveWorker(t, "m5")
 
 	// After a power failure of all machines, the cluster recovers by itself.
 	f.machines(t, "kill", "--all")

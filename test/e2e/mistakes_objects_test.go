@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// ledgerSet is a StatefulSet that deletes its claim. Each of its Pods appends a line to a file in the volume.
-const ledgerSet = `apiVersion: apps/v1
+// journalSet is a StatefulSet that deletes its claim. Each of its Pods appends a line to a file in the volume.
+const journalSet = `apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: ledger}
+metadata: {name: journal}
 spec:
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}
-  selector: {matchLabels: {app: ledger}}
+  selector: {matchLabels: {app: journal}}
   template:
-    metadata: {labels: {app: ledger}}
+    metadata: {labels: {app: journal}}
     spec:
       terminationGracePeriodSeconds: 1
       containers:
-      - name: ledger
+      - name: journal
         image: IMAGE
         command: [sh, -c, "echo started >>/data/log && touch /ready && sleep 3600"]
         readinessProbe: {exec: {command: [cat, /ready]}, periodSeconds: 1}
@@ -31,26 +31,26 @@ spec:
 
 // emptyManifestFile checks that a claim survives when the file of its StatefulSet is empty by mistake.
 func (a applications) emptyManifestFile(t *testing.T) {
-	set := strings.ReplaceAll(ledgerSet, "IMAGE", a.busybox)
-	a.writeFile(t, "ledger/namespace.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: ledger}\n")
-	a.writeFile(t, "ledger/set.yaml", set)
-	a.declare(t, "manifests:\n- {name: ledger, path: ledger, namespace: ledger, timeout: 2m}")
+	set := strings.ReplaceAll(journalSet, "IMAGE", a.busybox)
+	a.writeFile(t, "journal/namespace.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: journal}\n")
+	a.writeFile(t, "journal/set.yaml", set)
+	a.declare(t, "manifests:\n- {name: journal, path: journal, namespace: journal, timeout: 2m}")
 	a.converge(t)
 
-	a.writeFile(t, "ledger/set.yaml", "")
-	mentions(t, a.converge(t), "ledger/set.yaml", "empty", "1 to remove", "ledger/data-ledger-0")
+	a.writeFile(t, "journal/set.yaml", "")
+	mentions(t, a.converge(t), "journal/set.yaml", "empty", "1 to remove", "journal/data-journal-0")
 	noError(t, poll(t, time.Minute, "the garbage collector", func() error {
-		owners := a.kube(t, "-n ledger get pods,pvc -o jsonpath='{..ownerReferences[*].kind}'")
+		owners := a.kube(t, "-n journal get pods,pvc -o jsonpath='{..ownerReferences[*].kind}'")
 		if strings.Contains(owners, "StatefulSet") {
 			return fmt.Errorf("the owners are %s", owners)
 		}
 		return nil
 	}))
-	a.shows(t, "-n ledger pvc/data-ledger-0 -o jsonpath='{.status.phase}{..deletionTimestamp}'", "Bound")
+	a.shows(t, "-n journal pvc/data-journal-0 -o jsonpath='{.status.phase}{..deletionTimestamp}'", "Bound")
 
-	a.writeFile(t, "ledger/set.yaml", set)
+	a.writeFile(t, "journal/set.yaml", set)
 	a.converge(t)
-	mentions(t, a.on(t, "m1", "cat /opt/local-path-provisioner/*_ledger_data-ledger-0/log"), "started\nstarted")
+	mentions(t, a.on(t, "m1", "cat /opt/local-path-provisioner/*_journal_data-journal-0/log"), "started\nstarted")
 }
 
 // copyCoreDNSConfig checks that copies of a component's object are left alone, although they have its labels.
