@@ -279,6 +279,26 @@ func TestRunStopsIfAnotherChangedTheClusterSinceItPlanned(t *testing.T) {
 	}
 }
 
+func TestResetStopsIfTheClusterChangedSinceItsPreview(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		f.applyFile("first", "")
+		ann, reset := f.operator("reset"), operation.Reset{Hosts: f.names}
+		f.inSession(ann.withFile(""), func(s *session) {
+			if _, err := reset.Preview(f.t.Context(), s.Session); err != nil {
+				f.t.Fatal(err)
+			}
+			for _, connection := range ann.ends {
+				connection.silence()
+			}
+			f.applyFile("bob", dbChart)
+			err := reset.Run(f.t.Context(), s.Session)
+			if _, stopped := errors.AsType[*run.SupersededError](err); !stopped {
+				t.Errorf("got %v", err)
+			}
+		})
+	})
+}
+
 func TestOlderKubewrightReadsButChangesNothing(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		as := func(user, version string) options {

@@ -24,8 +24,12 @@ type ResetPreview struct {
 	Drained, Undrained []string
 }
 
-// Preview returns the effects of the reset, or the reason why it is refused. It takes no locks and changes nothing.
+// Preview returns the effects of the reset, or the reason why it is refused. It changes nothing, but takes the host
+// locks, so that the cluster cannot change unnoticed while the user reads the preview.
 func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, error) {
+	if err := lockOrAdvise(ctx, s); err != nil {
+		return ResetPreview{}, s.FinalError(ctx, err)
+	}
 	v, err := s.Snapshot(ctx, r.Needs())
 	if err != nil {
 		return ResetPreview{}, err
