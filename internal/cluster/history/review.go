@@ -19,7 +19,8 @@ type Addition struct {
 	Entries []string `json:"entries"`
 }
 
-// entries returns the hosts, manifests, charts and add-ons that a cluster file declares.
+// entries returns the hosts, manifests, charts and add-ons that a cluster file declares. Namespaces count, because
+// changing one deletes the objects in the old namespace.
 func entries(c *v1alpha1.Cluster) map[string]bool {
 	declared := map[string]bool{
 		"add-on coreDNS":       !c.Addons.CoreDNS.Disabled,
@@ -34,7 +35,7 @@ func entries(c *v1alpha1.Cluster) map[string]bool {
 		declared["host "+h.Name] = true
 	}
 	for _, m := range c.Manifests {
-		declared["manifest "+m.Name] = true
+		declared["manifest "+m.Namespace+"/"+m.Name] = true
 	}
 	for _, chart := range c.Charts {
 		declared["chart "+chart.Namespace+"/"+chart.Name] = true
