@@ -145,6 +145,16 @@ func (a *API) Object(r kube.Ref) *unstructured.Unstructured {
 	return nil
 }
 
+// Objects returns all stored objects, in no particular order.
+func (a *API) Objects() (list []*unstructured.Unstructured) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, o := range a.objects {
+		list = append(list, (&unstructured.Unstructured{Object: o}).DeepCopy())
+	}
+	return list
+}
+
 // Requests returns the requests received since its last call: "PATCH /api/v1/namespaces/a/configmaps/b?dryRun=All&…".
 func (a *API) Requests() []string {
 	a.mu.Lock()
