@@ -60,6 +60,7 @@ tests:
     gate: true
     run: >-
       make test PACKAGES=./internal/operation FLAGS="-count=1 -run TestSimulation -fleets=1000" &&
+      make test PACKAGES=./internal/operation FLAGS="-count=1 -run TestWrongClusterFiles -mistakes=30" &&
       make test PACKAGES=./internal/component/all FLAGS="-count=1 -run TestUpgradeOfFleets -upgrades=200"
   - name: simulation
     run: >-

@@ -28,6 +28,7 @@ func destructiveKinds() []resource.Resource {
 		etcdmember.Absent{}, etcdmember.Retired{}, etcdmember.StaleData{}, kubenode.Absent{}, credential.NoCAKey{},
 		checkpoint.Valid{}, container.StaticPodsGone{}, container.RuntimeChanged{}, container.RootMoved{},
 		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, objectset.Leftovers{},
+		objectset.Pruned{}, objectset.RemovedAddons{},
 	}
 }
 

@@ -215,6 +215,9 @@ func (p planned) names(host, process string) bool {
 	}
 	return slices.ContainsFunc(p.changes(), func(change string) bool {
 		of, what, _ := strings.Cut(change, " ")
+		if strings.HasPrefix(what, "objects ") || strings.HasPrefix(what, "object-record ") {
+			return false // A component's ownership record restarts nothing.
+		}
 		return slices.ContainsFunc(names, func(name string) bool {
 			return of == host && (strings.HasSuffix(what, " "+name) || strings.HasSuffix(what, "/"+name+".yaml")) ||
 				strings.HasPrefix(what, "object ") && strings.HasSuffix(what, "/"+name)
