@@ -118,7 +118,7 @@ test: ## run all unit tests, or PACKAGES=./internal/cli FLAGS="-run TestHelp"
 test-unit: test
 
 # The packages with tests that are skipped without root or without a Debian package.
-PRIVILEGED = $(sort $(dir $(shell grep -rlE 't\.Skipf?[^A-Za-z]' --include='*_test.go' ./internal)))
+PRIVILEGED = $(sort $(dir $(shell grep -rlP 't\.Skipf?."(?!slow")' --include='*_test.go' ./internal)))
 
 .PHONY: test-e2e
 test-e2e: test-packages bundles test-settings ## create and operate a cluster on local machines (root)

@@ -148,6 +148,9 @@ func checkStore(t *testing.T, dir string) {
 }
 
 func TestBuild(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	u := newUpstream(t)
 	u.thing("v1.0.0")
 	u.thing("v1.0.1")

@@ -320,6 +320,9 @@ func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
 }
 
 func TestRefusals(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	u, o := serve(t, releases(t)[0])
 	stranger := pulltest.NewSigstore()
 	older := string(pulltest.Executable(runtime.GOARCH, "v1.30.0", ""))

@@ -230,6 +230,9 @@ func allOf(generation int) string {
 }
 
 func TestRotationsKilledAnywhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for seed := range uint64(2) {
 		k, chance := newKeyCluster(t, ""), rand.New(rand.NewPCG(seed, 0))
 		k.off = []string{"w2"} // w2 is offline during two key rotations
@@ -263,6 +266,9 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 }
 
 func TestHowFarRotationsGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const second = "certificates: {authorities: {kubernetes: {generation: 2}}}"
 	for _, c := range []struct {
 		name, before, after, off string

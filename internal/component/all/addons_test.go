@@ -24,6 +24,9 @@ import (
 )
 
 func TestAddonsLifecycle(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	_, env, api := kubeapitest.Start(t)
 	addonCluster{T: t, env: env, api: api}.checkLifecycle()
 }

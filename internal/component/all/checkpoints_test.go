@@ -79,6 +79,9 @@ func TestDrainsForCheckpoints(t *testing.T) {
 // Removing kubelet checkpoint files must work together with every other cluster change, even if an earlier apply left a
 // kubelet stopped and without a checkpoint.
 func TestOrderWhileCheckpointsGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, r := range alltest.Topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {

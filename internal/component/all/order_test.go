@@ -217,6 +217,9 @@ func TestGoalsAreProvided(t *testing.T) {
 
 // A key rotation can wait for weeks, so it must work together with every other cluster change.
 func TestOrderBesideRotations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, r := range alltest.Topologies(t) {
 		for _, r.Stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
 			w := r.Input(t)
@@ -231,6 +234,9 @@ func TestOrderBesideRotations(t *testing.T) {
 
 // Installing, keeping and removing Calico must work together with every other cluster change.
 func TestOrderWithCalico(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	b := clustertest.Everything()
 	for _, name := range []string{"node", "cni", "kube-controllers", "typha"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/calico/" + name + ":v3"})
@@ -260,6 +266,9 @@ func TestOrderWithCalico(t *testing.T) {
 // Changing the container runtime must work together with every other cluster change, whichever kubelets are down. A
 // host never counts as unhealthy merely because its runtime has yet to change.
 func TestOrderWhileRuntimesChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, r := range alltest.Topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {

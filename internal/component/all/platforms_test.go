@@ -72,6 +72,9 @@ func encoded(t *testing.T, v any) string {
 // A host of a mixed cluster gets exactly the steps that it gets in a cluster of only its own platform. That covers
 // digests that are hashed into manifests, and shows that no host's platform changes another host or the API objects.
 func TestHostsGetOnlyTheirOwnPlatform(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Setenv("PASSWORD", "of the registry")
 	clusters := alltest.Topologies(t)
 	clusters["optional components"] = alltest.Recorded{File: clustertest.PlanesFile +

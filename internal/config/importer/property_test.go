@@ -155,6 +155,9 @@ func replaceBy(text string) func(*yaml.Node) bool {
 // A key that is added anywhere appears in the report, and is reported as carried over exactly if it is in the cluster
 // file.
 func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	seen := map[bool]int{}
 	check := func(r *Report, path string, keys []Key) {
 		written := strings.Contains(strings.ToLower(settings(r)), canary)
@@ -175,6 +178,9 @@ func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 
 // Each position is tested with only one of the texts, because the same function withholds all of them.
 func TestSecretsAndTemplatesGoNowhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	texts := []string{"https://me:canary@example.com", "-----BEGIN PRIVATE KEY-----\ncanary",
 		"{{ canary }}", "${canary}"}
 	mutations(t, func(y *yaml.Node) bool { return replaceBy(texts[(y.Line+y.Column)%len(texts)])(y) },
@@ -190,6 +196,9 @@ func TestSecretsAndTemplatesGoNowhere(t *testing.T) {
 }
 
 func TestTextStaysText(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const text = "canary\ninjected: 1\u2028injected: 2\u0085---\n\x1b[2J #'\""
 	mutations(t, replaceBy(text), func(r *Report, path string, _ []Key) {
 		if strings.ContainsAny(r.Content, "\x1b\u2028\u0085") || strings.Contains(r.Content, "\ninjected") {

@@ -166,6 +166,9 @@ func TestSampledNodes(t *testing.T) {
 // Apply keeps waiting for a node whose Pod network fails, even in a large cluster where each attempt probes a different
 // sample of nodes.
 func TestAwaitPods(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const broken = "n150"
 	id := container.PodReachReport{}.ID()
 	unreachable := func(w *world) { w.probes = podProbes{why: "no API server is ready"} }

@@ -167,6 +167,9 @@ func TestInputsOmitEtcdDataAndStandardOutput(t *testing.T) {
 }
 
 func TestOnlyHungPodsAreRestarted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/silent" {

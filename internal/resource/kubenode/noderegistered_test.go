@@ -45,6 +45,9 @@ const (
 
 // After "kubectl delete node", a running kubelet does not register again until it is restarted.
 func TestNodeRegistered(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel() // the test waits for several seconds
 	restarts := 0
 	a, _, env, api := joinedMachine(t, func(a *kubetest.API) {

@@ -21,6 +21,9 @@ import (
 // The Pods and the bridge have addresses in the node's previous Pod CIDR. Pods with a controller are evicted. The
 // others are left alone and named in a warning.
 func TestPodAddresses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel() // the test waits for several seconds
 	a, m, env, api := joinedMachine(t, nil)
 	p := kubenode.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0"}
@@ -128,6 +131,9 @@ func TestPodAddresses(t *testing.T) {
 
 // Pods whose connection method does not match network.policy are evicted, and their addresses are freed.
 func TestPodsFollowPolicy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	for policy, goes := range map[bool]string{true: "bridged", false: "routed"} {
 		a, m, env, api := joinedMachine(t, nil)
