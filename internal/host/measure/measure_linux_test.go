@@ -140,6 +140,9 @@ func TestNameServers(t *testing.T) {
 }
 
 func TestPaths(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("opening an ICMP socket requires root")
+	}
 	list := Paths(t.Context(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("::1")})
 	for _, p := range list {
 		if !p.Answers || p.Took <= 0 || p.Sends < 1500 || p.Carries < 1500 || p.Why != "" {
