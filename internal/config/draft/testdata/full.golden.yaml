@@ -201,6 +201,9 @@ hosts:
 #  # extraMounts are host directories to mount in the component's Pod, for sockets or for files that other programs update. Files that flags refer to are mounted automatically.
 #  extraMounts: []
 
+## deletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
+#deletionProtection: false
+
 ## encryption configures encryption at rest in etcd. Secrets are encrypted by default.
 #encryption:
 #  # generation is the version of the encryption key; 1 by default. Increase it and apply to rotate the key.
