@@ -50,7 +50,7 @@ func (a applications) emptyManifestFile(t *testing.T) {
 
 	a.writeFile(t, "journal/set.yaml", set)
 	a.converge(t)
-	mentions(t, a.on(t, "m1", "cat /opt/local-path-provisioner/*_journal_data-journal-0/log"), "started\nstarted")
+	mentions(t, a.on(t, "m1", "cat /opt/local-path-provisioner/*_journal_data-journal-0/log"), "started started")
 }
 
 // copyCoreDNSConfig checks that copies of a component's object are left alone, although they have its labels.
