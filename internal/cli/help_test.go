@@ -17,7 +17,7 @@ import (
 // Help fits in 80 columns, does not refer to docs/ (which is not installed with the program), and uses only
 // documentation addresses, so that a copied example cannot reach a real machine.
 func TestHelp(t *testing.T) {
-	t.Setenv("XDG_DATA_HOME", "/home/a/.local/share") // Help shows the default store, whose path cannot be wrapped.
+	t.Setenv("XDG_DATA_HOME", "/data") // Help shows the default store, whose path cannot be wrapped.
 	addresses := regexp.MustCompile(`\b\d+\.\d+\.\d+\.[\d[]`)
 	harmless := regexp.MustCompile(`^(192\.0\.2|198\.51\.100|203\.0\.113)\.|^198\.18\.0\.0`)
 	root := newRoot(dependencies{})

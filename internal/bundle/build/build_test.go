@@ -435,6 +435,9 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 }
 
 func TestCheckRequirements(t *testing.T) {
+	if !installed("gcc") {
+		t.Skip("looking for a static library requires gcc")
+	}
 	c := Component{name: "thing", Requires: Requirements{Programs: []string{"no-such-compiler"},
 		Libraries: []string{"no-such-library"}, Packages: []string{"thing-dev"}}}
 	err := checkRequirements(t.Context(), []Component{c}, []tool{{"no-such-tool", "tool-dev"}}, t.TempDir())
