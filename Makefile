@@ -129,7 +129,7 @@ test-e2e: test-packages bundles test-settings ## create and operate a cluster on
 # Checks that the programs of every stored bundle accept the flags that Kubewright gives them.
 .PHONY: test-settings
 test-settings: bundles
-	$(GOENV) $(GO) test -vet=off ./internal/cluster/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
+	$(GOENV) $(GO) test -vet=off ./internal/component/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 
 bin/long-tests: $(wildcard test/long/*.go)
 	$(GOENV) $(GO) build -o $@ ./test/long
@@ -167,7 +167,7 @@ vet:
 
 .PHONY: lint
 lint: vet ## formatting, vet, linters, and compiling for macOS and arm64
-	$(GOENV) $(GO) vet -tags=quick ./internal/cluster/timing
+	$(GOENV) $(GO) vet -tags=quick ./internal/base/timing
 	$(GOENV) GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright
 	$(GOENV) GOOS=linux GOARCH=arm64 $(GO) build -o /dev/null ./cmd/kubewright ./cmd/kubewright-agent
 	@for m in $(OWN_MODULES); do $(GOENV) $(GO) vet -C distro/$$m ./... || exit; done

@@ -109,7 +109,7 @@ tests:
     bundle: docker-registry
   - name: minio
     gate: true
-    run: go test -count=1 -tags=programs ./internal/host/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
+    run: go test -count=1 -tags=programs ./internal/client/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
     needs: [minio]
 
   # Local machines, SSH and packages

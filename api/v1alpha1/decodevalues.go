@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
 // isChartValues reports whether a field holds the inline values of a chart.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
 // Parse parses and validates a cluster file. name is used in messages. If the file is invalid, the error is an

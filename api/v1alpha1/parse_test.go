@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/cluster/extraargs"
+	"github.com/kubewright/kubewright/internal/base/extraargs"
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")

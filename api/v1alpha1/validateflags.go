@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/kubewright/kubewright/internal/cluster/extraargs"
+	"github.com/kubewright/kubewright/internal/base/extraargs"
 )
 
 var flagName = lazyRegexp(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)

@@ -13,8 +13,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/kubewright/kubewright/internal/cluster/extraargs"
-	"github.com/kubewright/kubewright/internal/cluster/timing"
+	"github.com/kubewright/kubewright/internal/base/extraargs"
+	"github.com/kubewright/kubewright/internal/base/timing"
 )
 
 // maxPodsLimit is the highest accepted kubelet.maxPods. It is far above what the kubelet is tested with.

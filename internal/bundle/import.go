@@ -19,7 +19,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // maxIndex is the size limit in bytes for indexes and manifests, which are read into memory.

@@ -15,7 +15,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // NotFoundError reports that the store does not contain the requested bundle.

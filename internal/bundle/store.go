@@ -18,7 +18,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/renameio/v2"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // Store is a directory that holds bundles. Its methods may be called from several goroutines and processes at once.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newBundleVerify(f *bundleFlags) *cobra.Command {

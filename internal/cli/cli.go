@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/machines"
 )
 

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"github.com/kubewright/kubewright/internal/client/agent"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 )
 

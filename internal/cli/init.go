@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/machines"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 func newInit(deps dependencies) *cobra.Command {

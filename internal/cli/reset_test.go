@@ -73,7 +73,7 @@ func TestResetOfAllHostsNeedsTheClusterNameOrYes(t *testing.T) {
 
 func TestResetWaitsForTheBackupUnlessItIsDeclined(t *testing.T) {
 	const name = "prod-20261220T130000Z-m1"
-	info, err := os.ReadFile("../host/backup/testdata/unsigned/" + name + ".json")
+	info, err := os.ReadFile("../client/backup/testdata/unsigned/" + name + ".json")
 	c := newMemoryCluster(t)
 	c.mustRun(t, "apply --yes")
 	if err := errors.Join(err, os.Mkdir(name+".backup", 0o700), // makes the download fail

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/host/backup"
 )
 
 // If there is no cluster file, restore extracts the cluster file from the backup, unless the key file shows that the
 // backup is from another cluster.
 func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
-	const stored = "../host/backup/testdata/"
+	const stored = "../client/backup/testdata/"
 	must := func(content []byte, err error) []byte {
 		t.Helper()
 		if err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kubewright/kubewright/internal/cluster/history"
-	"github.com/kubewright/kubewright/internal/cluster/inventory"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/revisions"
 )
 

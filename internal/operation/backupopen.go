@@ -6,8 +6,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 )
 
 // OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 // recoverCommand recovers the main etcd from one host, and then applies.

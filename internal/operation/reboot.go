@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/preflight"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Reboot reboots hosts without interrupting the cluster. Before its first change, it stores the request, with each

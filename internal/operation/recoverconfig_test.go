@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 func parsed(t *testing.T, more string) *v1alpha1.Cluster {

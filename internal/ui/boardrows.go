@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // hostState classifies a host for the live progress display.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the

@@ -14,8 +14,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/host/backup"
 )
 
 // imitation is a kind of backup that a test writes. Its value replaces the host in the backup's name.

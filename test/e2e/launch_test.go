@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 

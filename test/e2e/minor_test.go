@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/host/backup"
 )
 
 // minors returns the newest Kubernetes version with a bundle as newer, and as older the newest patch of the minor

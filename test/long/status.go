@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // assessment is a test with its last result.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/kubewright/kubewright/internal/client/agent/packed"
+	"github.com/kubewright/kubewright/internal/engine/agent/packed"
 )
 
 // embeddedDir is the directory that the package embedded includes in the program.

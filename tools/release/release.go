@@ -14,7 +14,7 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
 
-	"github.com/kubewright/kubewright/internal/client/agent/packed"
+	"github.com/kubewright/kubewright/internal/engine/agent/packed"
 )
 
 // release holds the executables of one commit.

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/kubewright/kubewright/internal/client/agent/packed"
+	"github.com/kubewright/kubewright/internal/engine/agent/packed"
 )
 
 var update = flag.Bool("update", false, "rewrite the files in testdata")

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // Component is the version-independent build recipe in distro/NAME/component.yaml. Strings may contain ${version}

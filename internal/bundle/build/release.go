@@ -14,7 +14,7 @@ import (
 	"golang.org/x/mod/semver"
 	"sigs.k8s.io/yaml"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // InvalidError reports a request that can never succeed, such as an undeclared version or platform, or invalid data in

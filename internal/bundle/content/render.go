@@ -16,9 +16,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/application"
-	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Limits for rendering one chart.

@@ -8,9 +8,9 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/pull/signature"
-	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // trust holds the trust anchors for verifying servers and signatures.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // checkRevoked returns an error if a host key is listed in RevokedHostKeys. As with ssh(1), an unreadable file rejects

@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // Limits of one entry. docs/reference/limits.md lists them.

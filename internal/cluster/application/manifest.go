@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
 const kustomizeAdvice = `Kustomize is not supported; write the output of "kubectl kustomize" to a file, ` +

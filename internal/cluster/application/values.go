@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
 // mergeValues returns a JSON object with the values of all documents in a chart's values files, and its inline values.

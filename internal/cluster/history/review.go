@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // maxNamed limits the revisions and entries that one warning names.

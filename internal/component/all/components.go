@@ -6,13 +6,13 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/cluster/inventory"
-	"github.com/kubewright/kubewright/internal/cluster/keyring"
-	"github.com/kubewright/kubewright/internal/cluster/upgrade"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/preflight"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 

@@ -13,13 +13,13 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -28,7 +28,7 @@ import (
 // In every version, each flag that looks like a file path is either rejected by validation or has its file mounted.
 func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 	likeFile := regexp.MustCompile(`(file|filepath-\w+|config|-key|-cert|certificate|cacert)$`)
-	records, err := filepath.Glob("../../cluster/upgrade/testdata/settings/*.json")
+	records, err := filepath.Glob("../upgrade/testdata/settings/*.json")
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no recorded settings: %v", err)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 // Validation accepts managed flags that have Kubewright's own value, so it must know those values.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 // Validation accepts managed fields that have Kubewright's own value, so it must know those values.

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/transport"
 
-	"github.com/kubewright/kubewright/internal/cluster/timing"
+	"github.com/kubewright/kubewright/internal/base/timing"
 )
 
 // Renewal does not restart the API server, so the old client certificates must stay valid until it reloads them.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -15,7 +16,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // CollectedImages is the name of the step that loads the images of manifests and charts, and also its Application.

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
 // Complete returns a parsed cluster as YAML, with defaults filled in and host ranges expanded.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/ui/words"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // Minimum resources of a control plane node, the same as in kubeadm (ControlPlaneMem and ControlPlaneNumCPU in

@@ -15,7 +15,7 @@ import (
 
 // upstream.txt matches the settings that were recorded from the binaries of each supported version.
 func TestUpstreamTable(t *testing.T) {
-	files, err := filepath.Glob("../../cluster/upgrade/testdata/settings/*.json")
+	files, err := filepath.Glob("../../component/upgrade/testdata/settings/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no recorded settings: %v", err)
 	}

@@ -8,11 +8,11 @@ import (
 	"os"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/share"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // Store provides the content of bundles and collections, which hosts may pass to each other.

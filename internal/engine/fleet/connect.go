@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 )
 
 // SSHTarget returns the SSH connection settings of a host.

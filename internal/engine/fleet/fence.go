@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // fence detects that another run has changed the cluster while this run had lost its locks. Every run records itself

@@ -1,8 +1,8 @@
 package plan
 
 import (
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // maxApplicationChanges is the number of changes shown for a manifest or chart without --full, apart from deletions.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // overview writes the summary of a plan: one line per step name, with its hosts and number of changes, so its length

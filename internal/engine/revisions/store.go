@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // Hosts gives access to the files of the history on each host. fleet.Fleet implements it.

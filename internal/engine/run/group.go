@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // group is the run-time state of a disruption group: a set of hosts of which only a few may be disrupted at a time.

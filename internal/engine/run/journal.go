@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Journal records the events of a run, one JSON object per line, in a file named after the run's ID. Journals are for

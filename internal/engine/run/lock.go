@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 )
 
 // LockHost is a host that can be locked. It is implemented by agent.Client.

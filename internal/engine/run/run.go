@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/cluster/timing"
+	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"

@@ -14,8 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent"
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/share"
 	"github.com/kubewright/kubewright/internal/host/peer"
@@ -23,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // workstation offers one blob to real agents, which reach each other over loopback.

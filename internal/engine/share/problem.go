@@ -3,7 +3,7 @@ package share
 import (
 	"fmt"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // problem is a reason for a host to use the workstation. The zero value means that there is none.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/engine/share"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // network simulates hosts with a fake clock. Every transfer takes a second, and a dropped connection takes two.

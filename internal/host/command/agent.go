@@ -10,13 +10,13 @@ import (
 	"runtime/debug"
 	"syscall"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/host/gather"
 	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/peer"
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/local"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // serveAgent runs the agent for the duration of an SSH session. The operand is the session's token.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // DefaultPath is on a file system that is cleared at boot. It names the holder, but only flock(2) decides whether the

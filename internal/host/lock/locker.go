@@ -1,6 +1,6 @@
 package lock
 
-import "github.com/kubewright/kubewright/internal/client/agent/protocol"
+import "github.com/kubewright/kubewright/internal/resource/protocol"
 
 // Locker is the lock of a host. It is released when the process that holds it exits.
 type Locker interface {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/docker/go-units"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // copyBuffer is the size of a read from or a write to a cached file, in bytes.

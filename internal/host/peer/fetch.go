@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/go-units"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // dialTime is the cost of a firewall that drops packets. It allows for one lost packet, which Linux resends after a

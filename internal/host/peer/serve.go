@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // A connection carries one request, which is a digest. The response is the blob's content, or nothing if the blob is

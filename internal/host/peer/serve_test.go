@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 func TestServeRequiresTheKey(t *testing.T) {

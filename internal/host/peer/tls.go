@@ -7,7 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // tlsConfig returns the configuration for both ends of a connection. Each end proves that it has the run's key. No

@@ -8,8 +8,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cluster/source"
-	"github.com/kubewright/kubewright/internal/limited"
 )
 
 // Settings is the registry configuration of one host.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // PeerName is a DNS name in every registry's certificate. It is not a valid host name, so no kubelet certificate can

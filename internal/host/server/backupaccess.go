@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // journalSocket is journald's syslog socket.

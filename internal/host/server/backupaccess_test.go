@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 func TestLogBackupAccess(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // The agent deletes a member's data only with proof that the member was removed, or for "kubewright reset", whatever

@@ -9,11 +9,11 @@ import (
 	"path"
 	"slices"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cluster/history"
-	"github.com/kubewright/kubewright/internal/limited"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // ReadHistory reads the host's copy of the history. A damaged disk is no error, because it must not prevent repairs.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 func TestInstall(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // listener is a net.Listener that accepts a single connection and then blocks until it is closed.

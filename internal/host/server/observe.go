@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // observers is the number of steps that are observed concurrently. Observing mostly waits for disks and other services;

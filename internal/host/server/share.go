@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kubewright/kubewright/internal/client/agent/protocol"
 	"github.com/kubewright/kubewright/internal/host/peer"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // Listen serves the cached blobs to other agents of the run, until the session ends.

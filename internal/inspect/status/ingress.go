@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // IngressStatus tells where the ingress add-on accepts connections.

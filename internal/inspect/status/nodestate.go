@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // addNodeStateFindings reports damage to the state that nodes keep on disk: the runtime's store, images, the kubelet's

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/inspect/preflight"
+	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )

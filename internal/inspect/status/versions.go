@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/kubewright/kubewright/internal/cluster/upgrade"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
 )
 
 // addUpgradeFindings reports API servers that still emulate the previous minor version during an upgrade.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

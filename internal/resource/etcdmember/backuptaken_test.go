@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"

@@ -3,7 +3,7 @@ package etcdmember
 import (
 	"context"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/kubewright/kubewright/internal/limited"
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // localOwners caches the users and groups from passwd(5) and group(5), because every Stat looks up one of each. It is

@@ -8,11 +8,11 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/volume"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // maxLosses is the number of objects that a warning about lost data names.

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/volume"
 	"github.com/kubewright/kubewright/internal/resource/workload"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // maxHistory is the number of revisions that are kept of a release.

@@ -14,11 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/volume"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // maxChanges is the number of a release's changes that a plan lists.

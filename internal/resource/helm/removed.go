@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/volume"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // uninstallTimeout limits the wait for each of a removed release's hooks.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/measure"
+	"github.com/kubewright/kubewright/internal/resource/measure"
 )
 
 // Measured holds the results of a machine's measurements. The zero value is a healthy machine with no address conflicts

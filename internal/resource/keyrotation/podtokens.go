@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // podTokensTime is how long a restarted kubelet may take to write new tokens.

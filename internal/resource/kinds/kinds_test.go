@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/measure"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -19,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/cluster/extraargs"
+	"github.com/kubewright/kubewright/internal/base/extraargs"
 )
 
 // File is a path that a flag names.

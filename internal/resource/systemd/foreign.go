@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // foreignFile is a drop-in or an environment file of a unit that Kubewright did not generate.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/cluster/timing"
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 

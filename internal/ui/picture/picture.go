@@ -15,10 +15,10 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 //go:embed picture.html

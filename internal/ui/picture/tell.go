@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // connecting is the step name that a timeline gives to a connection attempt.

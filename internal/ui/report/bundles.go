@@ -9,9 +9,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Bundles prints a table of bundles.

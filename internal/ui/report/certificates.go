@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Certificates prints the keys of a cluster, its certificates and their problems.

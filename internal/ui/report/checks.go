@@ -7,9 +7,9 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // titles maps check names, which are fixed because they appear in JSON output, to clearer titles for text output.

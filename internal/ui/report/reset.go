@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // ResetPreview returns a description of what a reset deletes, without a final newline.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/host/backup"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // showObjects prints the number of objects and the names of the first few.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/config/sizing"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Sizing prints the recommendations as YAML comments, followed by the cluster file, so that the whole output can be

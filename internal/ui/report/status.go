@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Status prints a status as text. Problems come last, where users look first.

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	client "github.com/kubewright/kubewright/internal/client/etcd"
-	"github.com/kubewright/kubewright/internal/cluster/clustertest"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 // InputFor returns the Input for a cluster file, using a callback to set up the facts of each host. The file

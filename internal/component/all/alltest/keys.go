@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/cluster/keyring"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/keyring"
 )
 
 // FreshKeys returns new key files for a cluster, by path.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
-	"github.com/kubewright/kubewright/internal/ui/words"
 )
 
 // Images ensures that a node's runtime has the collected images. Images that are no longer needed are left to the

@@ -1,0 +1,74 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
+)
+
+// signingKey returns the cluster's signing key.
+func (h Host) signingKey() (SigningKey, error) {
+	content, err := limited.ReadFile(h.Identity, limited.Key)
+	if err != nil {
+		return SigningKey{}, err
+	}
+	key, err := DeriveSigningKey(content)
+	if err != nil {
+		return SigningKey{}, fmt.Errorf("%s: %w", h.Identity, err)
+	}
+	return key, nil
+}
+
+// trust returns a Trust that accepts only the signer of the host's own cluster.
+func (h Host) trust() (Trust, error) {
+	key, err := h.signingKey()
+	if err != nil {
+		return Trust{}, err
+	}
+	return Trust{Signers: []Signer{key.Signer()}, Signing: h.Signing}, nil
+}
+
+// selectable returns the cluster's backups in s that may be chosen automatically, without a user naming them.
+func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
+	if h.clusterID() == "" { // no backup would match, which looks like a cluster that has none yet
+		return nil, fmt.Errorf("cannot tell which backups belong to this cluster: %s is missing or unreadable; copy "+
+			"it from another host of the cluster", h.IdentityFile)
+	}
+	trust, err := h.trust()
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(h.ownBackups(all), func(i Info) bool {
+		verdict := trust.Verify(i)
+		if verdict == Invalid {
+			h.say("Warning: skipping backup %s, which has no valid signature from this cluster", i.Name)
+		}
+		return !trust.Selectable(verdict)
+	}), nil
+}
+
+// noteTest records the result of a test in a backup's metadata. Only metadata with a valid signature is signed again:
+// signing any other would make a forged revision or digest trusted.
+func (h Host) noteTest(ctx context.Context, s Store, i Info, test Test) error {
+	key, err := h.signingKey()
+	if err != nil {
+		return err
+	}
+	verdict := Trust{Signers: []Signer{key.Signer()}}.Verify(i)
+	// JSON replaces invalid UTF-8, which would break the signature.
+	test.Failed = strings.ToValidUTF8(test.Failed, "?")
+	i.Test = &test
+	if verdict == Verified {
+		if i, err = key.Sign(i); err != nil {
+			return err
+		}
+	}
+	return s.Note(ctx, i)
+}

@@ -1,0 +1,60 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// marker is a Secret that gets a random value before each backup. Reading the value back after a restore proves that
+// the etcd snapshot and the keys in the backup belong together.
+var marker = kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "kubewright-backup"}
+
+// markerTimeout limits the API request that writes the marker. It is short because a backup works without a marker.
+const markerTimeout = 5 * time.Second
+
+// writeMarker writes a new marker value and returns it, or returns "" if the API server is unavailable.
+func (s Settings) writeMarker(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	kubeconfig, err := limited.ReadFile(s.Kubeconfig, limited.Settings)
+	if err != nil {
+		return ""
+	}
+	c, err := kube.Open(ctx, kubeconfig, s.API)
+	if err != nil {
+		return ""
+	}
+	defer c.Close()
+	value := rand.Text()
+	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": marker.APIVersion, "kind": marker.Kind, "metadata": map[string]any{"namespace": marker.Namespace,
+			"name": marker.Name},
+		"data": map[string]any{"marker": base64.StdEncoding.EncodeToString([]byte(value))},
+	}}, false)
+	if err != nil {
+		return ""
+	}
+	return value
+}
+
+// readMarker returns the marker value stored in the cluster.
+func readMarker(ctx context.Context, c *kube.Client) (string, error) {
+	o, err := c.Get(ctx, marker)
+	if err != nil {
+		return "", err
+	}
+	encoded, _, _ := unstructured.NestedString(o.Object, "data", "marker")
+	value, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return "", fmt.Errorf("the Secret %s contains an invalid marker", marker.Name)
+	}
+	return string(value), nil
+}

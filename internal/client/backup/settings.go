@@ -1,0 +1,124 @@
+package backup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
+)
+
+// Dir is the directory on control plane nodes for the backup settings and, unless the cluster file specifies another
+// directory, the backups.
+const Dir = "/var/lib/kubewright/backup"
+
+// SettingsPath is the file on a control plane node that holds its Settings.
+const SettingsPath = Dir + "/settings.json"
+
+// Settings is the backup configuration of a control plane node. It contains secrets: the credentials for the stores.
+type Settings struct {
+	Format int `json:"format"`
+	// Cluster is the user-facing name of the cluster, and Host is the name of this host.
+	Cluster string `json:"cluster"`
+	Host    string `json:"host"`
+	// Kubernetes is the cluster's Kubernetes version.
+	Kubernetes string `json:"kubernetes"`
+	// Directory is where this host keeps its backups.
+	Directory string    `json:"directory"`
+	Retention Retention `json:"retention"`
+	// Every is the longest interval between two scheduled backups.
+	Every time.Duration `json:"every"`
+	// Recipients are the public keys that backups are encrypted to, in addition to the cluster's own key. Identity is
+	// the path of the cluster's key.
+	Recipients []string `json:"recipients,omitempty"`
+	Identity   string   `json:"identity"`
+	// Signing makes the host sign its backups. It is false in the settings of earlier releases, whose timers keep
+	// writing unsigned backups until the next apply.
+	Signing bool `json:"signing,omitempty"`
+	// Services lists the Service CIDRs, separated by commas. Keys locates the key files on control plane nodes.
+	Services string `json:"services"`
+	Keys     Keys   `json:"keys"`
+	// Files lists the control plane files to include in each backup. Missing files are skipped.
+	Files []string `json:"files"`
+	// Etcd describes how to reach etcd. The local member, if any, is listed first.
+	Etcd Etcd `json:"etcd"`
+	// API lists the API server addresses, starting with this host's own. Kubeconfig is the path of the kubeconfig for
+	// them.
+	API        []string `json:"api"`
+	Kubeconfig string   `json:"kubeconfig"`
+	// Stores lists the remote stores that receive copies.
+	Stores []S3 `json:"stores,omitempty"`
+}
+
+// Etcd holds the etcd client URLs and the paths of the PEM files for connecting to them.
+type Etcd struct {
+	Servers     []string `json:"servers"`
+	CA          string   `json:"ca"`
+	Certificate string   `json:"certificate"`
+	Key         string   `json:"key"`
+}
+
+// Load reads the host's backup settings from a file.
+func Load(at string) (Settings, error) {
+	var s Settings
+	content, err := limited.ReadFile(at, limited.Settings)
+	if errors.Is(err, os.ErrNotExist) {
+		return s,
+			errors.New(
+				"backups are not configured on this host: either it is not a control plane node, or \"kubewright " +
+					"apply\" has not completed on it")
+	}
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(content, &s); err != nil {
+		return s, fmt.Errorf("%s is corrupt; run \"kubewright apply\" to rewrite it", at) // err may quote a secret
+	}
+	return s, nil
+}
+
+// Record holds the outcomes of a host's most recent backup operations.
+type Record struct {
+	// Taken is the last attempt to take a backup.
+	Taken Run `json:"taken,omitzero"`
+	// Stores holds the last attempt to copy a backup to each store, by store name.
+	Stores map[string]Run `json:"stores,omitempty"`
+	// Tested is the last restore test.
+	Tested Run `json:"tested,omitzero"`
+}
+
+// Run is the outcome of one backup, copy or test.
+type Run struct {
+	Time time.Time `json:"time"`
+	// Backup is the name of the backup, or empty if the run failed before it had one.
+	Backup string `json:"backup,omitempty"`
+	// Failed is the error message, or empty on success.
+	Failed string `json:"failed,omitempty"`
+	// Warning describes a problem that did not cause the run to fail.
+	Warning string `json:"warning,omitempty"`
+}
+
+func (r Run) failed(err error) Run {
+	if err != nil {
+		r.Failed = err.Error()
+	}
+	return r
+}
+
+// RecordPath is the file that holds the Record. It is always in Dir, even if backups are kept elsewhere.
+const RecordPath = Dir + "/record.json"
+
+// readRecord reads the host's Record. It returns an empty Record if the file does not exist yet.
+func readRecord(at string) (Record, error) {
+	var r Record
+	content, err := limited.ReadFile(at, limited.Settings)
+	if errors.Is(err, os.ErrNotExist) {
+		return r, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(content, &r)
+	}
+	return r, err
+}

@@ -1,0 +1,268 @@
+package keyring
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
+)
+
+const (
+	// holdersTime is the time limit for a host to report the users of old keys. It reads up to a gigabyte of audit
+	// logs.
+	holdersTime = 2 * time.Minute
+	// clientWindow is how long a client counts as active after its last API request. podWindow is the shorter limit for
+	// Pods, because a Pod that rereads its token has a new token within that time.
+	clientWindow = 7 * 24 * time.Hour
+	podWindow    = time.Hour
+)
+
+// lockoutRisk describes which clients would lose access if a key rotation advanced to its next stage.
+type lockoutRisk struct {
+	certificates bool // clients with a certificate from the old Kubernetes CA
+	tokens       bool // clients with a token signed by the old key
+	copies       bool // clients that trust only an old CA
+}
+
+func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
+	k := r.keys.State.Key(m.Name)
+	switch {
+	case m.Forgets():
+		return lockoutRisk{copies: m.Name == rotation.Kubernetes}
+	case m.Expired || r.wanted.Keys[m.Name].Distrusts(k):
+		return lockoutRisk{}
+	}
+	return lockoutRisk{
+		certificates: m.Name == rotation.Kubernetes && m.To == rotation.Retiring,
+		tokens:       m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring,
+		copies:       m.Name == rotation.Kubernetes && m.To == rotation.Issuing && k.Bridge == "",
+	}
+}
+
+// reports returns the queries for clients of old keys that each host must run before key rotations advance. The result
+// is usually empty.
+func (r rotations) reports() map[string][]resource.Report {
+	by := map[string][]resource.Report{}
+	ask := func(hosts []v1alpha1.Host, report resource.Report) {
+		for _, h := range hosts {
+			if _, answered := r.hosts[h.Name]; answered {
+				by[h.Name] = append(by[h.Name], report)
+			}
+		}
+	}
+	asks := component.Executor(r.cluster, r.hosts)
+	var holders keyrotation.HoldersReport
+	for _, name := range rotation.Names() {
+		m, wanted := r.next(name)
+		c, k := r.lockoutRisk(m), r.keys.State.Key(name)
+		if !wanted || c == (lockoutRisk{}) || asks == "" {
+			continue
+		}
+		holders.API.Servers = r.cluster.APIServers(asks)
+		if c.copies {
+			holders.OldCAs = slices.Concat(k.Retired, pki.Digests([]byte(k.Old)))
+			holders.NewCA, holders.Before = strings.Join(pki.Digests([]byte(k.New)), ""), k.Since[rotation.Trusted]
+			continue
+		}
+		back := clientWindow
+		if c.tokens {
+			back = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
+			holders.KeyID = pki.KeyID([]byte(k.New))
+			ask(r.cluster.Nodes(), keyrotation.PodTokensReport{KeyID: holders.KeyID})
+		}
+		ask(r.cluster.With(v1alpha1.ControlPlane), keyrotation.CredentialsReport{AuditLog: controlplane.AuditLog,
+			Since: k.Since[rotation.Issuing].Add(-back), Tokens: c.tokens})
+	}
+	if holders.API.Servers != nil {
+		by[asks] = append(by[asks], holders)
+	}
+	return by
+}
+
+// rotationBlockers collects the reasons why a key rotation cannot advance to its next stage.
+type rotationBlockers struct {
+	move rotation.Move
+	all  []plan.Finding
+}
+
+// add records that the key rotation is waiting for the named hosts, clients or objects. It does nothing if the list is
+// empty.
+func (w *rotationBlockers) add(whom string, names []string, remedy string) {
+	const most = 10
+	if len(names) == 0 {
+		return
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	list := words.Join(names, most)
+	w.all = append(w.all, plan.Finding{Kind: plan.KindRotation, Remedy: remedy,
+		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
+}
+
+// blockers returns the reasons why a key rotation cannot advance to its next stage yet. A failed query for clients that
+// still use the old key is also such a reason.
+func (r rotations) blockers(m rotation.Move) []plan.Finding {
+	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
+	w := &rotationBlockers{move: m}
+	needed := r.cluster.With(v1alpha1.ControlPlane)
+	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
+	// objects.
+	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
+		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
+	}
+	w.add("unreachable hosts", r.unreachable(needed), back)
+	var leaving []string // hosts being removed get no new keys, but keep serving until they are gone
+	for _, l := range r.leaving {
+		if l.Host != nil && len(l.Host.Kubernetes.Manifests) > 0 {
+			leaving = append(leaving, l.Name)
+		}
+	}
+	w.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
+	w.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
+	c := r.lockoutRisk(m)
+	if w.all != nil || c == (lockoutRisk{}) {
+		return w.all
+	}
+	w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
+	r.addOldKeyUsers(w, c)
+	if n := len(w.all); n > 0 && !m.Forgets() {
+		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
+			"\""
+	}
+	return w.all
+}
+
+func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
+	for _, h := range hosts {
+		if _, answered := r.hosts[h.Name]; !answered {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// precedingRotation returns the key rotation, if any, that must finish before the given rotation can advance. The first
+// kubelet CA takes over from the Kubernetes CA, so those two CAs never rotate together. Objects are not re-encrypted
+// while a stolen key is still valid, because a webhook that rejects one object would keep that key valid.
+func (r rotations) precedingRotation(m rotation.Move) []string {
+	kubelet := r.keys.State.Key(rotation.Kubelet)
+	other, moves := r.next(rotation.Kubernetes)
+	switch {
+	case m.Name == rotation.Encryption && m.To == rotation.Retiring && r.urgent():
+		return []string{"the distrusted key"}
+	case !m.Begins() || m.Expired:
+	case m.Name == rotation.Kubelet && !kubelet.Recorded() && moves && !other.Forgets():
+		return []string{rotation.Kubernetes.Title()}
+	case m.Name == rotation.Kubernetes && kubelet.From == 0 && kubelet.Stage != rotation.Done:
+		return []string{rotation.Kubelet.Title()}
+	}
+	return nil
+}
+
+// addOldKeyUsers adds the clients and objects that still depend on the old key to the reasons why a key rotation must
+// wait.
+func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
+	var unknown []string
+	get := func(host string, report resource.Report, into any) {
+		if _, answered := r.hosts[host]; !answered {
+			return
+		}
+		if why := r.found[host].Get(report.ID(), into); why != "" {
+			unknown = append(unknown, host+" ("+why+")")
+		}
+	}
+	var has keyrotation.Holders
+	get(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &has)
+	if !w.move.Forgets() {
+		w.add("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
+			return r.cluster.Host(node) != nil
+		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
+	}
+	if c.copies {
+		w.add("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
+		w.add("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
+			" into their caBundle, issue new certificates for their servers, then apply again")
+	} else {
+		var uses []keyrotation.CredentialUse
+		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
+			var here []keyrotation.CredentialUse
+			if !r.cluster.Audit.Disabled {
+				get(h.Name, keyrotation.CredentialsReport{Tokens: c.tokens}, &here)
+			}
+			uses = append(uses, here...)
+		}
+		if r.cluster.Audit.Disabled {
+			w.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
+				"Notify your users")
+		}
+		whom, remedy := "users with old kubeconfigs", "Unless their kubeconfigs have expired, ask these users to "+
+			"run the same programs with new ones (\"kubewright kubeconfig\")"
+		if c.tokens {
+			whom, remedy = "clients that use old tokens", "Restart the clients that read their token only once"
+		}
+		w.add(whom, r.staleClients(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
+	}
+	if c.tokens {
+		var pods []string
+		for _, h := range r.cluster.Nodes() {
+			var here []string
+			get(h.Name, keyrotation.PodTokensReport{}, &here)
+			pods = append(pods, here...)
+		}
+		w.add("Secrets with old tokens", has.Secrets,
+			"Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
+		w.add("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
+	}
+	w.add("hosts that could not report users of the old key", unknown, "Apply again")
+}
+
+// staleClients returns the clients that used an old credential and have not started using a new one since. The audit
+// log does not record who signed a credential, so a credential counts as old if it first appeared before all control
+// planes signed with the new key.
+func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key) []string {
+	first := map[string]time.Time{}
+	for _, u := range uses {
+		if at, seen := first[u.Credential]; !seen || u.First.Before(at) {
+			first[u.Credential] = u.First
+		}
+	}
+	lastOld, newest := map[string]time.Time{}, map[string]time.Time{}
+	for _, u := range uses {
+		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + " from " + u.From
+		age, began := r.now.Sub(u.Last), first[u.Credential]
+		switch old := began.Before(k.Since[rotation.Issued]); {
+		case !old && began.After(newest[client]):
+			newest[client] = began
+		case !old || r.isControlPlaneAdmin(u) || age >= clientWindow || u.Pod != "" && age >= podWindow:
+		case u.Last.After(lastOld[client]):
+			lastOld[client] = u.Last
+		}
+	}
+	var names []string
+	for client, last := range lastOld {
+		if last.After(newest[client]) {
+			names = append(names, client+" at "+last.UTC().Format("2006-01-02 15:04 MST")+")")
+		}
+	}
+	return names
+}
+
+// isControlPlaneAdmin reports whether a request used admin.conf on a control plane. The rotation renews that file
+// itself.
+func (r rotations) isControlPlaneAdmin(u keyrotation.CredentialUse) bool {
+	return (u.User == "kubernetes-admin" || u.User == "kubernetes-super-admin") &&
+		slices.ContainsFunc(r.cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
+			// If the host is also a load balancer, requests from anywhere have its address as their source.
+			return slices.Contains(h.InternalAddresses, u.From) && !r.cluster.HoldsVIP(h)
+		})
+}

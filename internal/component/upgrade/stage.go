@@ -1,0 +1,358 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// State holds the desired and observed state from which the stage of an upgrade follows.
+type State struct {
+	Cluster *cluster.Cluster
+	// Hosts holds the facts of the reachable hosts, by name.
+	Hosts map[string]facts.Host
+	// Bundles lists all available bundles, newest first. An upgrade needs those of the intermediate minor versions.
+	Bundles []*bundle.Bundle
+	// Restoring is true during a restore from a backup.
+	Restoring bool
+}
+
+// Stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
+// newer binaries but emulate the older version, so the upgrade can still be rolled back. Once all of them do, the
+// second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
+// etcd members. All its bundles have the platform of the wanted bundle; see bundle.Set for the other platforms.
+type Stage struct {
+	// Bundle is the release bundle of the Kubernetes version that the cluster runs in this upgrade stage.
+	Bundle *bundle.Bundle
+	// Ahead is the newer release bundle, which provides the control plane binaries while they emulate the older
+	// version. It is nil at other times.
+	Ahead *bundle.Bundle
+	// Previous is the release bundle of the older version, set only when the API servers are about to stop emulating
+	// it.
+	Previous *bundle.Bundle
+}
+
+// Server describes the API server that is currently configured on a control plane.
+type Server struct {
+	Host, Version  string // version of the binary, such as "v1.37.3"
+	EffectiveMinor int    // the minor version that the API server emulates, or else that of its binary
+	unchanged      time.Duration
+}
+
+// Servers returns the API servers of a running cluster, in the order of the cluster file.
+func (w State) Servers() []Server {
+	var list []Server
+	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
+		f := w.Hosts[h.Name]
+		s := Server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
+		if s.Version == "" || !inventory.Bootstrapped(w.Hosts) {
+			continue
+		}
+		s.EffectiveMinor = Minor(s.Version)
+		if as := f.Kubernetes.Settings[facts.Emulated]; as != "" &&
+			w.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] == "" {
+			s.EffectiveMinor = Minor("v" + as)
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+// Stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
+func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
+	last, servers, to := Stage{Bundle: wanted}, w.Servers(), Minor(wanted.Kubernetes)
+	other := slices.IndexFunc(servers,
+		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != to })
+	if other < 0 {
+		return last, nil
+	}
+	if is := servers[other]; w.Cluster.KubernetesVersion == "" {
+		return last, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + is.Version +
+			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
+			Message: fmt.Sprintf(
+				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
+				is.Version, is.Host, wanted.Kubernetes)}}
+	}
+	if w.Restoring {
+		return last, nil // skip the upgrade checks, because the restore discards the stored data
+	}
+	servers, problems := w.checkDowngrade(wanted, servers)
+	if len(problems) > 0 || len(servers) == 0 {
+		return last, problems
+	}
+	reached, programs := servers[0], servers[0]
+	for _, s := range servers {
+		if s.EffectiveMinor < reached.EffectiveMinor {
+			reached = s
+		}
+		if Minor(s.Version) < Minor(programs.Version) {
+			programs = s
+		}
+	}
+	if reached.EffectiveMinor == to {
+		// Some API servers may already run the new version, after an unfinished run.
+		older := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
+		from := servers[max(older, 0)]
+		return last, []plan.Finding{{Careful: true,
+			Message: fmt.Sprintf(
+				"Kubernetes %s will be changed to %s: control planes one by one, then kubelets; Pods keep running. "+
+					"To roll back, set kubernetesVersion: %s and apply",
+				from.Version, wanted.Kubernetes, from.Version)}}
+	}
+	now, problems := w.minorStage(wanted, servers, reached.EffectiveMinor,
+		Minor(programs.Version) > reached.EffectiveMinor)
+	via, lacks := w.intermediateBundles(wanted)
+	if lacks != nil {
+		return last, lacks
+	}
+	if len(via) > 0 {
+		way := fmt.Sprintf("1.%d", reached.EffectiveMinor)
+		for _, b := range append(via, wanted) {
+			way += " → " + b.Kubernetes
+		}
+		problems = slices.Insert(problems, 0, plan.Finding{Careful: true,
+			Message: "minor versions cannot be skipped, so apply upgrades " + way +
+				", with both stages and a drain of every node for each"})
+	}
+	return now, problems
+}
+
+// Path returns the bundles that the cluster has yet to run, in order: those of the intermediate minor versions and the
+// wanted one. It omits the intermediate ones if one of them is missing, which Stage reports.
+func (w State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
+	via, _ := w.intermediateBundles(wanted)
+	return append(via, wanted)
+}
+
+// intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
+// wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
+func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+	servers, to := w.Servers(), Minor(wanted.Kubernetes)
+	reached := to
+	for _, s := range servers {
+		reached = min(reached, s.EffectiveMinor)
+	}
+	for version := reached + 1; version < to; version++ {
+		b, lacks := w.bundleForMinor(version, wanted, servers)
+		if lacks != nil {
+			return nil, lacks
+		}
+		list = append(list, b)
+	}
+	return list, nil
+}
+
+// minorStage returns the stage of the upgrade from the given minor version to the next. The ahead argument is true if
+// all API servers already run the newer binaries.
+func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, ahead bool) (Stage, []plan.Finding) {
+	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
+	if lacks != nil {
+		return Stage{Bundle: wanted}, lacks
+	}
+	before, lacks := w.bundleForMinor(reached, wanted, servers)
+	began := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > reached }) || lacks == nil &&
+		w.newerEtcd(before) != ""
+	if lacks != nil && !began {
+		return Stage{Bundle: wanted}, lacks
+	}
+	if on := w.olderKubelet(reached); on != "" && !began &&
+		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > reached }) {
+		return Stage{Bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
+				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
+			on, next.Kubernetes)}}
+	}
+	waits := w.secondStageBlockers(wanted, servers)
+	if began || ahead && waits == nil {
+		now := Stage{Bundle: next}
+		if !began {
+			now.Previous = before
+		}
+		return now, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
+				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
+	}
+	now := Stage{Bundle: before, Ahead: next}
+	if ahead {
+		return now, waits
+	}
+	// An API server with the older binary exists, because the case in which all are upgraded returned above.
+	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == reached })
+	return now, []plan.Finding{{Careful: true,
+		Message: fmt.Sprintf(
+			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
+				"by one and emulate 1.%d; until all have them, you can roll back by setting kubernetesVersion: "+
+				"%s. Then they run as 1.%d, a rollback requires restoring a backup, and each node is drained and "+
+				"its kubelet upgraded",
+			servers[older].Version, next.Kubernetes, reached, before.Kubernetes, reached+1)}}
+}
+
+// checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
+// minor version is older than the version of an API server or of etcd.
+func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server, []plan.Finding) {
+	to := Minor(wanted.Kubernetes)
+	var others []Server
+	var newer []plan.Finding
+	back := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) == to })
+	for _, s := range servers {
+		switch {
+		case s.EffectiveMinor <= to:
+			others = append(others, s)
+		case back: // all binaries are upgraded before any stops emulating, so this host missed a rollback
+			newer = append(newer, plan.Finding{Host: s.Host, Blocks: true,
+				Message: fmt.Sprintf(
+					"this API server is at %s, but the others are at %s: the host was down when the cluster was "+
+						"rolled back", s.Version,
+					wanted.Kubernetes),
+				Remedy: "Remove the host from the cluster file and apply, which resets it; then add it again"})
+		default:
+			return nil, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + s.Version +
+				" in the cluster file. To roll back, run \"kubewright restore\" with a backup from before the upgrade",
+				Message: fmt.Sprintf("cannot downgrade: the API server on %s is at %s, and %s may be unable to read "+
+					"the data that it stored",
+					s.Host, s.Version, wanted.Kubernetes)}}
+		}
+	}
+	if on := w.newerEtcd(wanted); on != "" && len(newer) == 0 {
+		return nil, []plan.Finding{{Blocks: true,
+			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
+				"run \"kubewright restore\" with a backup from before the upgrade",
+			Message: fmt.Sprintf(
+				"cannot downgrade: etcd on %s has a newer minor version than the etcd of Kubernetes %s, which "+
+					"cannot read its data", on,
+				wanted.Kubernetes)}}
+	}
+	return others, newer
+}
+
+// ChangesMinor reports whether a minor upgrade has started and is not finished. Whether the previous cluster file can
+// still roll it back depends on the stage, which the plan explains.
+func ChangesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
+	w := State{Cluster: c, Hosts: hosts}
+	return slices.ContainsFunc(w.Servers(), func(s Server) bool { return w.olderKubelet(Minor(s.Version)) != "" })
+}
+
+// olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
+func (w State) olderKubelet(than int) string {
+	for _, h := range w.Cluster.Hosts {
+		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && Minor(is) < than && w.Cluster.HasKubelet(h) {
+			return h.Name
+		}
+	}
+	return ""
+}
+
+// newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
+func (w State) newerEtcd(b *bundle.Bundle) string {
+	image, _ := b.Image("etcd")
+	is := etcdVersion(image.Name)
+	for _, h := range w.Cluster.Hosts {
+		for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
+			runs := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
+			if is != "" && runs != "" && semver.Compare(runs, is) > 0 {
+				return h.Name
+			}
+		}
+	}
+	return ""
+}
+
+// secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
+// if there are none.
+func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []plan.Finding {
+	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
+		if _, answered := w.Hosts[h.Name]; !answered {
+			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
+				"unreachable host " + h.Name +
+				" is unknown",
+				Remedy: "Bring the host back, or remove it from the cluster file"}}
+		}
+	}
+	if host := w.hostWithoutBundle(wanted); host != "" {
+		return []plan.Finding{{
+			Message: "the upgrade is waiting: " + host + " has no usable bundle, so it could not be upgraded",
+			Remedy:  "Get the bundle with the command that is shown for " + host + ", then apply"}}
+	}
+	soak, err := time.ParseDuration(w.Cluster.Upgrade.Soak)
+	if err != nil {
+		return nil // validation has already checked the duration
+	}
+	left := time.Duration(0)
+	for _, s := range servers {
+		left = max(left, soak-s.unchanged)
+	}
+	if left == 0 {
+		return nil
+	}
+	return []plan.Finding{{Message: fmt.Sprintf(
+		"the upgrade is waiting for another %s (upgrade.soak); until then the %s API servers emulate 1.%d",
+		left.Round(time.Minute), servers[0].Version, servers[0].EffectiveMinor),
+		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion " +
+			"and applying"}}
+}
+
+// hostWithoutBundle returns a reachable host that has no usable bundle for a version on the upgrade path, or "".
+func (w State) hostWithoutBundle(wanted *bundle.Bundle) string {
+	for _, b := range w.Path(wanted) {
+		set := bundle.NewSet(b, w.Bundles...)
+		for _, h := range w.Cluster.Hosts {
+			if _, why := set.For(w.Hosts[h.Name].Platform(), w.Cluster.OptionalComponentsOf(h)...); why != nil {
+				return h.Name
+			}
+		}
+	}
+	return ""
+}
+
+// bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
+// version that the hosts run, or one for a newer patch.
+func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
+	if version == Minor(wanted.Kubernetes) {
+		return wanted, nil
+	}
+	runs := "" // the newest patch version in use
+	patch := func(v string) {
+		if Minor(v) == version && (runs == "" || semver.Compare(v, runs) > 0) {
+			runs = v
+		}
+	}
+	for _, s := range servers {
+		patch(s.Version)
+	}
+	for _, h := range w.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
+		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
+	}
+	var found *bundle.Bundle
+	for _, b := range w.Bundles { // the bundles are sorted newest first
+		if Minor(b.Kubernetes) != version || b.Platform != wanted.Platform || runs != "" &&
+			semver.Compare(b.Kubernetes, runs) < 0 {
+			continue
+		}
+		if found == nil || b.Kubernetes == runs {
+			found = b
+		}
+	}
+	if found != nil {
+		return found, nil
+	}
+	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
+	request := wanted.Request()
+	request.Kubernetes, request.With = "v"+like, w.Cluster.OptionalComponents()
+	return nil, []plan.Finding{{Blocks: true,
+		Message: fmt.Sprintf(
+			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,
+			wanted.Kubernetes),
+		Remedy: "Get it with " + request.String() + ", or import it"}}
+}

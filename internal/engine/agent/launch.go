@@ -1,0 +1,287 @@
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
+)
+
+// LaunchOptions configures how an agent is started.
+type LaunchOptions struct {
+	Host     string    // host name for messages
+	Binaries *Binaries // the agents, of which the one for the host's platform runs
+	// SudoPassword is called at most once per start, if sudo asks for the login user's password. A nil function or an
+	// empty result means that there is no password. The bytes are zeroed after use.
+	SudoPassword func(ctx context.Context, host string) ([]byte, error)
+	// Progress, if not nil, receives messages about slow operations.
+	Progress func(message string)
+	// Patience is how long the host may produce no output. The default is 30 seconds. Time spent waiting for a password
+	// does not count.
+	Patience time.Duration
+
+	home string // directory of the cached binary; Home if empty
+	self string // file from which the shell reads its user ID; /proc/self/status if empty
+}
+
+// Launch starts an agent as root on a host, and returns the stream to it. The agent exits when the stream is closed.
+//
+// The error is a *LaunchError, unless ctx is done.
+func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error) {
+	if o.Progress == nil {
+		o.Progress = func(string) {}
+	}
+	if o.Patience == 0 {
+		o.Patience = 30 * time.Second
+	}
+	if o.home == "" {
+		o.home = protocol.Home
+	}
+	if o.self == "" {
+		o.self = "/proc/self/status"
+	}
+	host, stream, err := probe(ctx, c, o, false)
+	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
+	// right size.
+	if refused, ok := errors.AsType[*LaunchError](err); ok && host.runs && refused.Reason == NotStarted &&
+		errors.Is(err, errEnded) {
+		o.Progress("the cached agent does not start; uploading it again")
+		host, stream, err = probe(ctx, c, o, true)
+	}
+	if err != nil || stream != nil {
+		return stream, err
+	}
+	return start(ctx, c, o, host)
+}
+
+// start uploads the binary and runs it in a single session, so that the upload exists only while the agent runs.
+func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*Stream, error) {
+	token := newToken()
+	content, size, err := host.binary.content(host.gzip)
+	if err != nil {
+		return nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: err}
+	}
+	v, err := converse(ctx, c, startCommand(host.binary, host, token, size), token, o)
+	if err != nil {
+		return nil, err
+	}
+	if host.uid != 0 {
+		v.prompt = promptFor(token)
+	}
+	var up progress
+	for {
+		line, err := v.next(ctx)
+		if err != nil {
+			_ = v.Close()
+			return nil, v.explain(host, up, err)
+		}
+		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
+			return stream, err
+		}
+		switch {
+		case line == token+" ready":
+			o.Progress(fmt.Sprintf("uploading the agent to %s (%s)", host.dir, megabytes(size)))
+			up = uploading
+			v.upload(content, size)
+		case line == token+" part":
+			v.taken()
+		case line == token+" cut":
+			up = cut
+		case line == token+" uploaded":
+			up = uploaded
+		}
+	}
+}
+
+// streamIfMagic returns the stream to the agent if line is the magic line, and nil otherwise.
+func (v *conversation) streamIfMagic(line string) (*Stream, error) {
+	switch line {
+	case magicLine(v.token):
+		return v.stream(), nil
+	case magicLine(v.token) + "\r":
+		_ = v.Close()
+		return nil, v.launchError(Terminal,
+			errors.New("the session runs through a terminal, which corrupts the agent's output"),
+			"Remove whatever allocates the terminal on the host, such as a ForceCommand or an unusual login shell")
+	}
+	return nil, nil
+}
+
+// progress is the state of an upload.
+type progress int
+
+const (
+	none progress = iota // not started, or not needed
+	uploading
+	cut // incomplete or corrupt
+	uploaded
+)
+
+func newToken() string {
+	b := make([]byte, 12)
+	_, _ = rand.Read(b) // never fails
+	return hex.EncodeToString(b)
+}
+
+func magicLine(token string) string { return protocol.Magic + " " + token }
+
+// promptFor returns the password prompt for sudo. The command that starts sudo does not contain it literally, so a
+// login shell that echoes commands is not mistaken for sudo.
+func promptFor(token string) string { return "kubewright-" + token + "-password" }
+
+// startCommand returns the command that receives and runs the binary. It works in any login shell, because all treat
+// single-quoted text alike as long as it has no single quotes, backslashes, exclamation marks or newlines.
+func startCommand(b *Binary, host probed, token string, size int64) string {
+	run := "$d/kubewright agent $t"
+	if host.uid != 0 {
+		run = "sudo -S -p kubewright-$t-password: -- " + run
+	}
+	// sudo's messages are parsed, so they must be in English.
+	head := "t=" + token + "; LC_ALL=C; export LC_ALL; "
+	const cut = "{ echo; echo $t cut; exit 1; }"
+	// SSH protects the transfer, so this checksum only detects faulty disks and is skipped if sha256sum is missing.
+	// With gzip, its own checksum is enough.
+	unpack, broken := "",
+		fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest, cut)
+	if host.gzip {
+		unpack, broken = "| gzip -dc ", ":"
+	}
+	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
+	// pass on immediately, which dominates the upload time on a small host. This also makes it harmless if head reads
+	// ahead, because no further data is available.
+	receive := fmt.Sprintf(
+		"{ { n=%d; while [ $n -gt 0 ]; do head -c %d; echo >&3; echo $t part >&3; n=$((n-1)); done; head -c %d; } "+
+			"%s>$d/kubewright; } 3>&1 || %s",
+		size/uploadPart, uploadPart, size%uploadPart, unpack, cut)
+	return "/bin/sh -c '" + head + strings.Join([]string{
+		"umask 077",
+		"d=" + host.dir + "/" + protocol.UploadPrefix + "$$-$t",
+		"mkdir $d || exit 1",
+		`trap "rm -rf $d" 0; trap "exit 1" 1 2 13 15`,
+		"echo; echo $t ready",
+		receive,
+		fmt.Sprintf("[ $(wc -c <$d/kubewright) -eq %d ] || %s", b.Size, cut),
+		broken,
+		"chmod 700 $d/kubewright",
+		"echo; echo $t uploaded",
+		// Do not use exec: this shell must remove the directory when the agent exits, for whatever reason.
+		run,
+	}, "; ") + "'"
+}
+
+// Reason classifies why an agent cannot be started.
+type Reason string
+
+// The reasons. Their values appear in error messages.
+const (
+	NoShell       Reason = "no shell"          // the user's login shell does not run commands
+	WrongPlatform Reason = "wrong platform"    // there is no agent for the host's OS and architecture
+	NoSudo        Reason = "no sudo"           // sudo is missing or broken
+	NotSudoer     Reason = "not a sudoer"      // the user may not become root with sudo
+	NoPassword    Reason = "password required" // sudo needs a password, and none was given
+	WrongPassword Reason = "wrong password"    // sudo rejected the password
+	Terminal      Reason = "terminal problem"  // sudo requires a terminal, or the session has one
+	NoRoom        Reason = "disk full"         // there is no space for the binary
+	NoExec        Reason = "noexec"            // no directory allows executing binaries
+	UploadCut     Reason = "incomplete upload" // the binary did not arrive intact
+	NotStarted    Reason = "not started"       // the agent exited or produced no output
+)
+
+// LaunchError reports why an agent cannot be started, and how to fix it.
+type LaunchError struct {
+	Host   string
+	Reason Reason
+	Err    error
+	Remedy string
+}
+
+func (e *LaunchError) Error() string {
+	s := fmt.Sprintf("%s: cannot start the agent: %s: %v", e.Host, e.Reason, e.Err)
+	if e.Remedy != "" {
+		s = strings.TrimSuffix(s, ".") + ". " + e.Remedy
+	}
+	return s
+}
+
+func (e *LaunchError) Unwrap() error { return e.Err }
+
+// explain returns the error for a start that ended without a running agent.
+func (v *conversation) explain(host probed, up progress, err error) error {
+	if failed, ok := errors.AsType[*LaunchError](err); ok {
+		return failed
+	}
+	switch {
+	case errors.Is(err, errLost) && up == uploading:
+		return v.launchError(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
+			megabytes(v.sending)), "Try again")
+	case errors.Is(err, errLost):
+		return v.launchError(NotStarted, err, "Try again")
+	case !errors.Is(err, errEnded) && !errors.Is(err, errNoOutput) && !errors.Is(err, errTooMuchOutput):
+		return err // the context's error
+	}
+	stderr := v.Stderr()
+	if host.uid != 0 {
+		if reason, what, fix := sudoRefusal(stderr); reason != "" {
+			return v.launchError(reason, errors.New(what), fix)
+		}
+	}
+	all := v.outputSuffix()
+	full := slices.ContainsFunc([]string{"No space left on device", "Disk quota exceeded", "File too large"},
+		func(s string) bool {
+			return strings.Contains(stderr, s)
+		})
+	switch {
+	case full && up != none && up != uploaded:
+		return v.launchError(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
+			megabytes(host.binary.Size), all), "Free up disk space on the host")
+	case up == cut:
+		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
+			"Try again; if it happens again, check the host's disk")
+	case v.prompted && errors.Is(err, errNoOutput):
+		return v.launchError(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s", v.o.Patience, all),
+			"Check whether sudo asks for something else, such as a second factor")
+	}
+	return v.launchError(NotStarted, fmt.Errorf("%w%s", v.describeEnd(err), all), "")
+}
+
+// sudoRefusal recognizes sudo's English error messages, and returns the reason, a description and a fix.
+func sudoRefusal(stderr string) (reason Reason, what, fix string) {
+	for _, r := range []struct {
+		words, what string
+		reason      Reason
+		fix         string
+	}{
+		{"must have a tty", "sudo requires a terminal", Terminal,
+			"Remove requiretty from the host's sudoers file, or add: Defaults:USER !requiretty"},
+		{"not in the sudoers file", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"is not allowed to", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"may not run sudo", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"I'm afraid I can't do that", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"setuid", "", NoSudo, "Repair sudo on the host (it must be owned by root and have mode 4755), or log in as root"},
+		{"nosuid", "", NoSudo,
+			"Repair sudo on the host (its file system must be mounted without nosuid), or log in as root"},
+		{"no new privileges", "", NoSudo, "Log in as root, or through a session that does not have the no_new_privs flag set"},
+		{"incorrect password attempt", "sudo rejected the password", WrongPassword,
+			"Provide the user's password on that host"},
+	} {
+		// Without a fixed description, quote sudo's own line.
+		for line := range strings.Lines(stderr) {
+			if line = strings.TrimSpace(line); strings.Contains(line, r.words) {
+				if r.what == "" {
+					r.what = strings.TrimPrefix(line, "sudo: ")
+				}
+				return r.reason, strings.TrimSuffix(r.what, "."), r.fix
+			}
+		}
+	}
+	return "", "", ""
+}
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
