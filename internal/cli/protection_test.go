@@ -49,7 +49,8 @@ func TestOnlyAnExplicitFalseEndsDeletionProtection(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.steps = nil; step.removes {
-			c.steps = []plan.Step{{StepID: plan.StepID{Host: "c1", Name: "drain w1"}, Leaves: "w1"}}
+			c.steps = []plan.Step{{StepID: plan.StepID{Host: "c1", Name: "drain w1"},
+				Disruption: plan.Disruption{Leaves: "w1"}}}
 		}
 		if out, code := c.run(step.line); code != step.code || strings.Contains(out, refusal) != (code == exitFailed) {
 			t.Fatalf("step %d, %+v, exited with %d:\n%s", i, step, code, out)

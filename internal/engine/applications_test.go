@@ -75,7 +75,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 			s.Requires = append(s.Requires, plan.After(plan.StepID{Host: host, Name: other}))
 		}
 		if name == c.hangs {
-			s.Ensures = []resource.Probe{neverReady{}}
+			s.Ensures, s.Timeout = []resource.Probe{neverReady{}}, userTimeout
 		}
 		return s
 	}

@@ -56,7 +56,7 @@ func (l *loopTarget) Observe(_ context.Context, steps []plan.Step, hosts []strin
 	report func(string, plan.Observation, error)) error {
 	o := plan.Observation{Resources: map[string]resource.Observed{}, Removals: l.orphans}
 	for _, s := range steps {
-		if !s.Reset && !slices.Contains(l.done, s.Name) {
+		if !s.Resets() && !slices.Contains(l.done, s.Name) {
 			o.Resources[s.Resources[0].ID().String()] = resource.Observed{State: resource.Absent,
 				Values: map[string]string{"runs " + s.Name: "yes"}}
 		}
@@ -249,7 +249,7 @@ func TestLoopRules(t *testing.T) {
 }
 
 func TestResetWithDataNeedsNoObservation(t *testing.T) {
-	step := plan.Step{StepID: plan.StepID{Host: "m1", Name: "reset"}, Reset: true, WithData: true}
+	step := plan.Step{StepID: plan.StepID{Host: "m1", Name: "reset"}, Action: plan.Reset{WithData: true}}
 	target := &loopTarget{unobservable: errors.New("the records are damaged")}
 	p, err := engine.Loop{Target: target}.Plan(t.Context(), scripted(engine.Round{Steps: []plan.Step{step}}))
 	if err != nil || p.Counts().Remove != 1 {

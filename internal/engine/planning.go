@@ -134,7 +134,7 @@ func (l Loop) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error
 			continue
 		}
 		seen[s.Host], in.Hosts = true, append(in.Hosts, s.Host)
-		if s.WithData { // a host whose records are unreadable can still be reset
+		if s.Action == (plan.Reset{WithData: true}) { // a host whose records are unreadable can still be reset
 			unobserved = append(unobserved, s.Host)
 		} else {
 			observed = append(observed, s.Host)

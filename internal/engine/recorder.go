@@ -64,7 +64,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		return r.Store.Save(ctx, host, r.keepers[host])
 	})
 	for _, s := range p.Steps {
-		if s.Reset {
+		if s.Resets() {
 			r.Fence.ExpectReset(s.Host)
 		} else if r.begun && mayRun(s) && slices.ContainsFunc(s.Changes, removesClusterFile) {
 			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, false))

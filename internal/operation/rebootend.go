@@ -24,8 +24,9 @@ func (settleReboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, explainReboot(err)
 	}
 	return engine.Round{Minor: true, Explain: explainReboot, Steps: []plan.Step{{
-		StepID:  plan.StepID{Host: host, Name: "add-ons"},
-		Ensures: component.AsProbes(all.Declared().Rollouts(v.Cluster, api))}}}, nil
+		StepID: plan.StepID{Host: host, Name: "add-ons"},
+		Health: plan.Health{Ensures: component.AsProbes(all.Declared().Rollouts(v.Cluster, api))},
+	}}}, nil
 }
 
 // closingSteps returns the steps that mark the last request as closed.

@@ -99,7 +99,7 @@ func (p rebootPlanner) round() engine.Round {
 		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
 		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
 		end := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
-			Requires: []plan.Condition{{Name: "the " + stage}}}
+			Order: plan.Order{Requires: []plan.Condition{{Name: "the " + stage}}}}
 		for _, h := range hosts {
 			steps := p.finishingSteps(h)
 			if stage != rebooted {
@@ -154,15 +154,16 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		steps = append(steps, s)
 	}
 	if p.command != "" {
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: commandStep}, ShowsOutput: true,
-			Outages: outages, Resources: []resource.Resource{
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: commandStep}, Action: plan.Command{},
+			Disruption: plan.Disruption{Outages: outages}, Resources: []resource.Resource{
 				reboot.Command{Request: p.record.ID, BootID: f.BootID, Script: p.command, Timeout: p.timeout}}})
 	}
 	booted := reboot.Booted{BootID: f.BootID, Timeout: p.timeout}
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Outages: outages, Steady: true,
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Disruption: plan.Disruption{Outages: outages},
+		Health: plan.Health{Steady: true, Restores: append(p.probes(h, outages), booted)},
 		Resources: append(etcd.Followers(p.Cluster, h), reboot.Reboot{BootID: f.BootID,
 			VirtualIP: f.Ways.Address, StaticPods: p.Cluster.RunsStaticPods(h)}),
-		Reboot: &plan.Reboot{Booted: booted, Timeout: p.timeout}, Restores: append(p.probes(h, outages), booted)}
+		Action: plan.Reboot{Booted: booted, Timeout: p.timeout}}
 	p.assignGroups(&s, h)
 	steps = append(steps, s)
 	if p.drains(h) {
@@ -181,8 +182,9 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 func (p rebootPlanner) finishingSteps(h v1alpha1.Host) []plan.Step {
 	outages := p.outages(h)
 	booted := reboot.Booted{BootID: p.record.Hosts[h.Name], Timeout: p.timeout}
-	steps := []plan.Step{{StepID: plan.StepID{Host: h.Name, Name: "health after the reboot"}, Outages: outages,
-		Ensures: append(p.probes(h, outages), booted), Steady: true, HealthyFor: timing.Hold}}
+	steps := []plan.Step{{StepID: plan.StepID{Host: h.Name, Name: "health after the reboot"},
+		Disruption: plan.Disruption{Outages: outages},
+		Health:     plan.Health{Ensures: append(p.probes(h, outages), booted), Steady: true, HealthyFor: timing.Hold}}}
 	p.assignGroups(&steps[0], h)
 	if _, registered := p.nodes[h.Name]; registered {
 		steps = append(steps, p.uncordon(h, ""))

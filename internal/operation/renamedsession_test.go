@@ -20,8 +20,8 @@ func withResets(o *simOperator) all.Components {
 		steps, problems := o.components(1)(w)
 		for _, l := range w.Leaving {
 			if l.Host != nil {
-				steps = append(steps, plan.Step{StepID: plan.StepID{Host: l.Name, Name: "reset"}, Leaves: l.Name,
-					Reset: true})
+				steps = append(steps, plan.Step{StepID: plan.StepID{Host: l.Name, Name: "reset"},
+					Disruption: plan.Disruption{Leaves: l.Name}, Action: plan.Reset{}})
 			}
 		}
 		return steps, problems

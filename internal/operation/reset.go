@@ -70,7 +70,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 			round.Refused = append(round.Refused, run.Failure{Step: id, Err: err})
 			continue
 		}
-		round.Steps = append(round.Steps, plan.Step{StepID: id, Reset: true, WithData: true})
+		round.Steps = append(round.Steps, plan.Step{StepID: id, Action: plan.Reset{WithData: true}})
 		if !core[name] {
 			others.Of = append(others.Of, id)
 		}

@@ -32,7 +32,7 @@ func TestBump(t *testing.T) {
 
 func TestClosure(t *testing.T) {
 	step := func(name string, after ...string) plan.Step {
-		s := plan.Step{StepID: plan.StepID{Host: "m1", Name: name}, Group: "g"}
+		s := plan.Step{StepID: plan.StepID{Host: "m1", Name: name}, Disruption: plan.Disruption{Group: "g"}}
 		for _, a := range after {
 			s.Requires = append(s.Requires, plan.After(plan.StepID{Host: "m1", Name: a}))
 		}

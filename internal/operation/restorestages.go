@@ -257,7 +257,7 @@ func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
 	var list []plan.Step
 	for _, s := range all {
 		if wanted[s.StepID] {
-			s.Group, s.Outages = "", nil
+			s.Group, s.Outages, s.Inherited.Outages = "", nil, nil
 			list = append(list, s)
 		}
 	}

@@ -65,7 +65,7 @@ func TestRounds(t *testing.T) {
 		rounds := 0
 		stage := func(w all.Input) ([]plan.Step, []plan.Finding) {
 			rounds++
-			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "stage"}, Requires: first(w, "c0")}
+			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "stage"}, Order: plan.Order{Requires: first(w, "c0")}}
 			for i := range min(rounds, 4) {
 				s.Resources = append(s.Resources, files.NewFile(fmt.Sprintf("/etc/stage%d", i), "x"))
 			}
@@ -87,12 +87,13 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
 			has := w.Hosts["c0"].Ways.Balancer
 			seen = append(seen, has)
-			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"}, Requires: first(w, "c0")}
+			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"},
+				Order: plan.Order{Requires: first(w, "c0")}}
 			if wanted || has {
 				prepare.Resources = []resource.Resource{files.NewFile("/usr/sbin/haproxy", "x")}
 			}
 			endpoint := plan.Step{StepID: plan.StepID{Host: "c0", Name: "endpoint"},
-				Requires: []plan.Condition{plan.After(prepare.StepID)}}
+				Order: plan.Order{Requires: []plan.Condition{plan.After(prepare.StepID)}}}
 			if wanted {
 				endpoint.Resources = []resource.Resource{files.NewFile(facts.UnitDir+"/"+facts.BalancerUnit,
 					"[Unit]\n")}
@@ -127,10 +128,10 @@ func TestKeptUntilItIsGone(t *testing.T) {
 func TestNoProgress(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		broken := func(w all.Input) ([]plan.Step, []plan.Finding) {
-			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Requires: first(w, "c0"),
+			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Order: plan.Order{Requires: first(w, "c0")},
 				Resources: []resource.Resource{kernel.Sysctl{Name: "none", Value: "1"}}}
 			next := plan.Step{StepID: plan.StepID{Host: "c1", Name: "next"},
-				Requires:  []plan.Condition{plan.After(s.StepID)},
+				Order:     plan.Order{Requires: []plan.Condition{plan.After(s.StepID)}},
 				Resources: []resource.Resource{files.NewFile("/etc/next", "x")}}
 			return []plan.Step{s, next}, []plan.Finding{{Host: "c2", Message: "its disk is old", Remedy: "Buy one",
 				Blocks: true}}
@@ -169,7 +170,7 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 		file := func(host, name string, requires ...plan.StepID) plan.Step {
 			return plan.Step{StepID: plan.StepID{Host: host, Name: name},
 				Resources: []resource.Resource{files.NewFile("/etc/"+name, "x")},
-				Requires:  []plan.Condition{plan.After(requires...)}}
+				Order:     plan.Order{Requires: []plan.Condition{plan.After(requires...)}}}
 		}
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
 			slow, rest := file("c0", "slow"), file("c2", "rest")
@@ -624,8 +625,8 @@ func TestForget(t *testing.T) {
 // leavesBy is a component that simulates the removal of a host by writing a file on control plane c0.
 func leavesBy(w all.Input) (steps []plan.Step, _ []plan.Finding) {
 	for _, l := range w.Leaving {
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"}, Leaves: l.Name,
-			Requires:  first(w, "c0"),
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"},
+			Disruption: plan.Disruption{Leaves: l.Name}, Order: plan.Order{Requires: first(w, "c0")},
 			Resources: []resource.Resource{files.NewFile("/etc/left/"+l.Name, "x")}})
 	}
 	return steps, nil

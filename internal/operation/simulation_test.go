@@ -360,38 +360,41 @@ func (o *simOperator) components(version int) all.Components {
 				continue
 			}
 			id := func(name string) plan.StepID { return plan.StepID{Host: h.Name, Name: name} }
-			prepare := plan.Step{StepID: id("prepare"), Requires: first(w, h.Name), Resources: []resource.Resource{
-				files.NewFile("/etc/found.conf", "as it shall be\n"),
-				kernel.Module{Name: "br_netfilter"},
-				// Write this file after loading the module, so that a reboot during a reset does not load the module
-				// again.
-				files.NewFile("/etc/modules-load.d/sim.conf", "br_netfilter\n"),
-				kernel.Sysctl{Name: "net.ipv4.ip_forward", Value: "1"},
-				kernel.Sysctl{Name: "net.bridge.bridge-nf-call-iptables", Value: "1", Module: "br_netfilter"},
-				files.NewFile("/etc/sysctl.d/sim.conf",
-					"net.ipv4.ip_forward = 1\nnet.bridge.bridge-nf-call-iptables = 1\n"),
-				systemd.Unit{Name: "swapper.service"},
-			}}
+			prepare := plan.Step{StepID: id("prepare"), Order: plan.Order{Requires: first(w, h.Name)},
+				Resources: []resource.Resource{
+					files.NewFile("/etc/found.conf", "as it shall be\n"),
+					kernel.Module{Name: "br_netfilter"},
+					// Write this file after loading the module, so that a reboot during a reset does not load the
+					// module again.
+					files.NewFile("/etc/modules-load.d/sim.conf", "br_netfilter\n"),
+					kernel.Sysctl{Name: "net.ipv4.ip_forward", Value: "1"},
+					kernel.Sysctl{Name: "net.bridge.bridge-nf-call-iptables", Value: "1", Module: "br_netfilter"},
+					files.NewFile("/etc/sysctl.d/sim.conf",
+						"net.ipv4.ip_forward = 1\nnet.bridge.bridge-nf-call-iptables = 1\n"),
+					systemd.Unit{Name: "swapper.service"},
+				}}
 			if version == 1 {
 				prepare.Resources = append(prepare.Resources, files.NewFile("/etc/only/in/version1.conf", "1\n"))
 			}
-			slow := plan.Step{StepID: id("packages"), Requires: []plan.Condition{plan.After(prepare.StepID)},
+			slow := plan.Step{StepID: id("packages"),
+				Order: plan.Order{Requires: []plan.Condition{plan.After(prepare.StepID)}},
 				Resources: []resource.Resource{
 					o.fleet.slow,
 				}}
 			config := files.NewFile("/etc/service.conf", fmt.Sprintf("version %d of %s\n", version, h.Name))
 			unit := files.NewFile(serviceUnit, fmt.Sprintf("[Service]\nExecStart=/bin/service%d\n", (version+1)/2))
-			works := plan.Step{StepID: id("service"), Group: cluster.GroupOf(h),
-				Requires: []plan.Condition{plan.After(slow.StepID)},
+			works := plan.Step{StepID: id("service"), Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
+				Order: plan.Order{Requires: []plan.Condition{plan.After(slow.StepID)}},
 				Resources: []resource.Resource{config, unit, systemd.Unit{Name: service, Active: true, Enabled: true,
 					RestartOn: []resource.ID{config.ID(), unit.ID()}}},
-				Ensures: []resource.Probe{systemd.UnitActive{Name: service}, systemd.Answers{Name: "service",
-					Command: []string{"service-health"}}},
-			}
+				Health: plan.Health{
+					Ensures: []resource.Probe{systemd.UnitActive{Name: service}, systemd.Answers{Name: "service",
+						Command: []string{"service-health"}}}}}
 			if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 				works.Requires = append(works.Requires, any)
 			}
-			last := plan.Step{StepID: id("labels"), Requires: []plan.Condition{plan.After(works.StepID)},
+			last := plan.Step{StepID: id("labels"),
+				Order: plan.Order{Requires: []plan.Condition{plan.After(works.StepID)}},
 				Resources: []resource.Resource{
 					files.NewFile("/etc/labels", fmt.Sprintf("version=%d\n", version)),
 				}}

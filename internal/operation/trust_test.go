@@ -127,7 +127,7 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 				}
 				in, contacted := planReported(t, w, at)
 				leaves := slices.ContainsFunc(in.Steps, func(s plan.Step) bool { return s.Leaves != "" })
-				resets := slices.ContainsFunc(in.Steps, func(s plan.Step) bool { return s.Reset })
+				resets := slices.ContainsFunc(in.Steps, func(s plan.Step) bool { return s.Resets() })
 				if (len(contacted) > 0) != c.contacts || leaves != c.contacts || resets != c.resets {
 					t.Errorf("contacted %q; a host leaves: %t; a host is reset: %t", contacted, leaves, resets)
 				}

@@ -128,7 +128,8 @@ func TestOneMoreComponent(t *testing.T) {
 		Steps: func(c component.Context) (steps []plan.Step, _ []plan.Finding) {
 			for _, h := range c.With(v1alpha1.Worker) {
 				steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "agent"},
-					Needs: []plan.Goal{component.Kubelet(h.Name)}, Ensures: probes(c.Cluster, h)})
+					Order:  plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name)}},
+					Health: plan.Health{Ensures: probes(c.Cluster, h)}})
 			}
 			return steps, nil
 		},

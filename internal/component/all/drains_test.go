@@ -133,7 +133,7 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 				ends = append(ends, p.Name)
 			}
 		}
-		for _, p := range s.Restores {
+		for _, p := range slices.Concat(s.Restores, s.Inherited.Probes) {
 			if answers, is := p.(systemd.HTTPAnswers); is {
 				asks = append(asks, answers.Name)
 			}
@@ -153,7 +153,7 @@ func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
 	w := alltest.Topologies(t)["running, upgrade of kubelets with dedicated etcd"].Input(t)
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]
-	if !slices.Equal(s.OtherGroups, []string{cluster.MainMembers}) {
-		t.Errorf("the step's other groups are %q", s.OtherGroups)
+	if !slices.Equal(s.Inherited.Groups, []string{cluster.MainMembers}) {
+		t.Errorf("the step's other groups are %q", s.Inherited.Groups)
 	}
 }

@@ -27,8 +27,8 @@ func TestEveryProbeHasAnEscalation(t *testing.T) {
 		steps, _ := all.Standard(clustertest.Everything())(in)
 		var ofSteps, ofStatus []resource.Probe
 		for _, s := range steps {
-			ofSteps = slices.Concat(ofSteps, s.Ensures, s.Restores)
-			for _, o := range s.Outages {
+			ofSteps = slices.Concat(ofSteps, s.Probes())
+			for _, o := range s.AllOutages() {
 				if o.Instance.Probe != nil {
 					ofSteps = append(ofSteps, o.Instance.Probe)
 				}

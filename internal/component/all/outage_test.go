@@ -27,7 +27,7 @@ func TestOutagesCountAllVoters(t *testing.T) {
 		f.Kubernetes.Etcd.Members = slices.Concat(f.Kubernetes.Etcd.Members, c.extra)
 		w.Hosts["cp1"] = f
 		steps, _ := all.Standard(clustertest.Everything())(w)
-		got := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })].Outages
+		got := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })].AllOutages()
 		if len(got) != 2 || len(got[0].Others) != c.others || got[0].Needed != c.needed ||
 			got[1].Service != "kube-apiserver" || got[1].Needed != 1 {
 			t.Errorf("%s: the outages are %+v", name, got)

@@ -18,7 +18,8 @@ func unreachableSteps(c component.Context) []plan.Step {
 			continue
 		}
 		if goals := c.All.Withheld(c, h); len(goals) > 0 {
-			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "unreachable"}, Provides: goals})
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "unreachable"},
+				Order: plan.Order{Provides: goals}})
 		}
 	}
 	return steps
@@ -68,7 +69,8 @@ func (o omissions) steps(c component.Context) []plan.Step {
 	var steps []plan.Step
 	for _, h := range c.Cluster.Hosts {
 		if o[h.Name] {
-			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "incomplete"}, Incomplete: true})
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "incomplete"},
+				Action: plan.Incomplete{}})
 		}
 	}
 	return steps

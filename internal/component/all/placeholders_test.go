@@ -50,9 +50,10 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 
 func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	gone := plan.StepID{Host: "gone", Name: "a"}
-	here := plan.Step{StepID: plan.StepID{Host: "c1", Name: "a"}, Requires: []plan.Condition{plan.After(gone)}}
+	here := plan.Step{StepID: plan.StepID{Host: "c1", Name: "a"},
+		Order: plan.Order{Requires: []plan.Condition{plan.After(gone)}}}
 	steps := all.AddPlaceholders([]plan.Step{here, {StepID: plan.StepID{Host: "c1", Name: "b"},
-		Requires: here.Requires}},
+		Order: plan.Order{Requires: here.Requires}}},
 		map[string]facts.Host{"c1": {}})
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
 		t.Errorf("%v", steps)

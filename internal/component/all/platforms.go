@@ -47,7 +47,7 @@ func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.S
 	}
 	for i := range steps {
 		if s := &steps[i]; lacking[s.Host] {
-			s.Resources, s.Ensures, s.Incomplete, s.Unavailable = nil, nil, true, true
+			s.Resources, s.Ensures, s.Action = nil, nil, plan.Unavailable{}
 		}
 	}
 	return steps

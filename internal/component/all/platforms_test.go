@@ -185,8 +185,8 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 			for i, s := range steps {
 				blocked := s.Host == c.host && c.want != ""
 				switch {
-				case s.Unavailable != blocked, blocked && (len(s.Resources) > 0 || !s.Incomplete):
-					t.Errorf("%s: unavailable is %t, with %d resources", s, s.Unavailable, len(s.Resources))
+				case s.Unavailable() != blocked, blocked && len(s.Resources) > 0:
+					t.Errorf("%s: unavailable is %t, with %d resources", s, s.Unavailable(), len(s.Resources))
 				case s.Host != c.host && !reflect.DeepEqual(s.Resources, before[i].Resources):
 					t.Errorf("%s has changed", s)
 				case !reflect.DeepEqual(s.Requires, before[i].Requires):

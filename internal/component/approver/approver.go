@@ -58,10 +58,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
-		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
+		Health:    plan.Health{Ensures: component.AsProbes(rollouts(in.Cluster, in.API))},
 		// it runs on control plane nodes
-		Needs:    []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
-		Provides: []plan.Goal{component.ServingCertificates},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
+			Provides: []plan.Goal{component.ServingCertificates}},
 	}}, nil
 }
 

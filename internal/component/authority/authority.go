@@ -64,7 +64,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // them. The Kubernetes CA key is removed last, because its presence tells the next run that the cleanup is incomplete.
 func demotionStep(host string) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: host, Name: "no CA keys"},
-		Needs: []plan.Goal{component.CAs(host), component.KeysPlaced, component.APIServerGone(host)}}
+		Order: plan.Order{Needs: []plan.Goal{component.CAs(host), component.KeysPlaced, component.APIServerGone(host)}}}
 	for _, name := range []string{pki.Kubelet, pki.Etcd, pki.Kubernetes} {
 		s.Resources = append(s.Resources, credential.NoCAKey{Name: name})
 	}

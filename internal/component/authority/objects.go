@@ -33,7 +33,7 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep},
-		Provides: []plan.Goal{component.KeysInUse}}
+		Order: plan.Order{Provides: []plan.Goal{component.KeysInUse}}}
 	for _, h := range in.With(v1alpha1.ControlPlane) {
 		s.Needs = append(s.Needs, component.APIServer(h.Name))
 	}
@@ -100,8 +100,10 @@ func tokenSteps(in component.Context) []plan.Step {
 	tokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,
-			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{keyuse.Goal(in, h)},
+			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
+			Resources: tokens,
+			Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name)},
+				Provides: []plan.Goal{keyuse.Goal(in, h)}},
 		})
 	}
 	return steps

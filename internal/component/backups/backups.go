@@ -88,8 +88,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		file := files.NewFile(backup.SettingsPath, string(told)+"\n")
 		file.Mode, file.Secret = 0o600, true
-		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Needs: []plan.Goal{component.APIServer(h.Name)},
-			Resources: []resource.Resource{
+		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+			Order: plan.Order{Needs: []plan.Goal{component.APIServer(h.Name)}}, Resources: []resource.Resource{
 				mount.Required{Dir: in.Cluster.Backup.Directory},
 				files.Directory{Path: backup.Dir, Mode: 0o700, Purge: true},
 				defaultDirectory(),
@@ -153,9 +153,9 @@ func noUpgradeBackup(in component.Context, why string) []plan.Finding {
 // the host's backup settings are written, and uses them.
 func preUpgradeStep(in component.Context) plan.Step {
 	return plan.Step{
-		StepID:   plan.StepID{Host: in.Executor, Name: "backup before the upgrade"},
-		Provides: []plan.Goal{component.Saved},
-		Requires: []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: Step})},
+		StepID: plan.StepID{Host: in.Executor, Name: "backup before the upgrade"},
+		Order: plan.Order{Provides: []plan.Goal{component.Saved},
+			Requires: []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: Step})}},
 		Resources: []resource.Resource{etcdmember.BackupBefore{
 			What: "Kubernetes " + semver.MajorMinor(in.Bundle.Kubernetes), Of: in.Leaves.Kubernetes,
 			Directory: in.Cluster.Backup.Directory,

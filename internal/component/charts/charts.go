@@ -44,7 +44,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	}
 	if bundled && len(in.Cluster.Charts) > 0 {
 		steps = append(steps, plan.Step{StepID: stepID(in, ProgramStep), Application: ProgramStep,
-			Resources: []resource.Resource{program}, Needs: []plan.Goal{component.Access}})
+			Resources: []resource.Resource{program}, Order: plan.Order{Needs: []plan.Goal{component.Access}}})
 	}
 	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
 	before := []plan.Condition{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
@@ -54,10 +54,11 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	for _, c := range in.Cluster.Applications.Charts {
 		step := emptyStep(in, c)
 		if problem, found := obstacle(c, removed.BundleCommand); found {
-			step.Unavailable, findings = true, append(findings, problem)
+			step.Action, findings = plan.Unavailable{}, append(findings, problem)
 		} else {
 			removed.Keep[c.Name] = c.Namespace
 			step.Requires, step.Resources = slices.Clone(before), []resource.Resource{release(in, runner, c)}
+			step.Timeout = c.Wait
 			step.Ensures = []resource.Probe{helm.Ready{API: in.API, Timeout: c.Wait,
 				Entry: helm.Entry{Name: c.Name, Namespace: c.Namespace}}}
 		}
@@ -65,8 +66,9 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	}
 	// Hooks need the Pod network. When the last chart is removed, helm stays until its release is uninstalled.
 	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep,
-		Resources: []resource.Resource{removed}, Needs: []plan.Goal{component.Access, component.Networked},
-		Replaces: []resource.ID{program.ID()}}), findings
+		Resources: []resource.Resource{removed},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked},
+			Replaces: []resource.ID{program.ID()}}}), findings
 }
 
 // unreadable names the charts and manifests that could not be read or fetched.
@@ -106,8 +108,8 @@ func bundleCommand(in component.Context) string {
 // emptyStep returns a chart's step with its goals, but without resources.
 func emptyStep(in component.Context, c application.Chart) plan.Step {
 	step := plan.Step{StepID: stepID(in, "chart "+c.Name), Application: c.Name,
-		Needs:    []plan.Goal{component.Access, component.Networked, component.AddonsReady},
-		Provides: []plan.Goal{component.ApplicationReady(c.Name)}}
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady},
+			Provides: []plan.Goal{component.ApplicationReady(c.Name)}}}
 	for _, name := range c.After {
 		step.Needs = append(step.Needs, component.ApplicationReady(name))
 	}

@@ -72,7 +72,7 @@ func TestSteps(t *testing.T) {
 		}
 		var names []string
 		for _, s := range steps {
-			if names = append(names, s.Name); s.Unavailable {
+			if names = append(names, s.Name); s.Unavailable() {
 				names[len(names)-1] += "!"
 			}
 			if s.Application == "" {

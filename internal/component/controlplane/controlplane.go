@@ -154,7 +154,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
 		images[name], _ = in.BundleFrom(transition.ControlPlaneBundle(in), h).Image(name)
 	}
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+		Disruption: plan.Disruption{Group: cluster.GroupOf(h)}}
 	for _, name := range component.ControlPlanePods() {
 		s.Resources = append(s.Resources, component.OptionsOf(c, name).Required(c, h, name)...)
 	}

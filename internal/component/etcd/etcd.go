@@ -140,7 +140,8 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		formed = append(formed, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: FormedOf(in.Etcd)},
 			Resources: []resource.Resource{files.NewFile(formedFile(in.Etcd), formedText)},
-			Requires:  []plan.Condition{plan.After(ids...)}, Needs: []plan.Goal{component.MemberVotes(in.Etcd, h.Name)},
+			Order: plan.Order{Requires: []plan.Condition{plan.After(ids...)},
+				Needs: []plan.Goal{component.MemberVotes(in.Etcd, h.Name)}},
 		})
 	}
 	return slices.Concat(restored, members, formed), problems
@@ -170,12 +171,14 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		return plan.Step{}, err
 	}
 	s := plan.Step{
-		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(), Outages: in.outages(h.Name),
-		Resources: component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
-		Ensures:   []resource.Probe{runs, readyProbe(in.Etcd, h)},
-		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
-			component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
-		Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse},
+		StepID:     plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)},
+		Disruption: plan.Disruption{Group: in.group(), Outages: in.outages(h.Name)},
+		Resources:  component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
+		Health:     plan.Health{Ensures: []resource.Probe{runs, readyProbe(in.Etcd, h)}},
+		Order: plan.Order{
+			Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
+				component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
+			Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse}},
 	}
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))

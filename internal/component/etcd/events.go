@@ -89,7 +89,7 @@ func stopEventsSteps(c component.Context) []plan.Step {
 			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
 			Resources: append(transition.RetireMember(c, e, name, c.Hosts[name]),
 				container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}),
-			Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
+			Order: plan.Order{Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents}},
 		})
 	}
 	return list

@@ -101,15 +101,15 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 		key.Mode, key.Secret = 0o600, true
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step},
-			Needs:  []plan.Goal{component.CAs(h.Name)}, Provides: []plan.Goal{component.Member(x.Cluster.MainEtcd(),
-				h.Name)},
+			Order: plan.Order{Needs: []plan.Goal{component.CAs(h.Name)},
+				Provides: []plan.Goal{component.Member(x.Cluster.MainEtcd(), h.Name)}},
 			Resources: []resource.Resource{
 				files.Directory{Path: etcdmember.ExternalDir, Mode: 0o700},
 				files.NewFile(etcdmember.ExternalDir+"/ca.crt", string(a.CA)),
 				files.NewFile(etcdmember.ExternalDir+"/client.crt", string(a.Certificate)),
 				key,
 			},
-			Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}},
+			Health: plan.Health{Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}}},
 		}
 		if x.bootstrapped() {
 			// a running API server reloads the credentials for each connection, so change one host at a time
@@ -121,7 +121,8 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 				StepID: plan.StepID{Host: h.Name, Name: Formed},
 				Resources: []resource.Resource{files.NewFile(facts.ExternalFile, externalText+facts.ExternalCluster+id+
 					"\n")},
-				Requires: []plan.Condition{plan.After(s.StepID)}, Needs: []plan.Goal{component.APIReady},
+				Order: plan.Order{Requires: []plan.Condition{plan.After(s.StepID)},
+					Needs: []plan.Goal{component.APIReady}},
 			})
 		}
 	}

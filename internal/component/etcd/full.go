@@ -54,8 +54,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	last, hosts := []plan.Condition{plan.After(started...)}, in.AllFacts()
 	for _, name := range in.Members.voters {
 		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
-		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"}, Requires: last,
-			Outages: in.outages(name)}
+		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"},
+			Order: plan.Order{Requires: last}, Disruption: plan.Disruption{Outages: in.outages(name)}}
 		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
 			DataDir: is.DataDir}
 		if in.Etcd.HasHost(name) { // members that are being removed keep their current settings
@@ -65,7 +65,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		steps, last = append(steps, s), append(slices.Clip(last), plan.After(s.StepID))
 	}
 	on := *in.Cluster.Host(in.Members.changeHost)
-	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"}, Requires: last,
+	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"},
+		Order:     plan.Order{Requires: last},
 		Resources: []resource.Resource{etcdmember.Disarmed{Report: Report(in.Etcd, on)}}}
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}

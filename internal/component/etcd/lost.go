@@ -21,8 +21,8 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 		return
 	}
 	s := plan.Step{
-		StepID:   plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
-		Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)},
+		StepID: plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
+		Order:  plan.Order{Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)}},
 		Resources: []resource.Resource{
 			container.StaticPodsGone{Names: []string{m.Etcd.Name}, Dir: staticpod.Dir, AtOnce: true},
 			files.SetAside{Path: m.Etcd.DataDir + "/member"},

@@ -320,7 +320,7 @@ func (m *membership) removalPrerequisites(host string) []plan.Goal {
 }
 
 func (m *membership) removeMember(host string, is facts.EtcdMember, needs ...plan.Goal) {
-	s := plan.Step{Needs: needs, Provides: []plan.Goal{component.MemberRemoved(m.Etcd, host)}}
+	s := plan.Step{Order: plan.Order{Needs: needs, Provides: []plan.Goal{component.MemberRemoved(m.Etcd, host)}}}
 	if m.Cluster.Host(host) == nil {
 		s.Leaves = host
 	}
@@ -345,8 +345,9 @@ func (m *membership) updatePeerURL(h v1alpha1.Host) {
 		return
 	}
 	m.moved = h.Name
-	m.step(plan.Step{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)},
-		Outages: m.moveOutages(h.Name)}, h.Name, "moves",
+	m.step(plan.Step{
+		Order:      plan.Order{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}},
+		Disruption: plan.Disruption{Outages: m.moveOutages(h.Name)}}, h.Name, "moves",
 		etcdmember.Member{Client: client(m.Etcd), Servers: m.servers(), Name: h.Name, PeerURL: m.Etcd.PeerURL(h)})
 	m.relist(h)
 }
@@ -439,9 +440,11 @@ func (m *membership) addMember(h v1alpha1.Host) {
 		Client: client(m.Etcd), Servers: servers, Name: h.Name, PeerURL: m.Etcd.PeerURL(h),
 		Replaces: m.replaced[h.Name],
 	}
-	m.step(plan.Step{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}, h.Name, "comes", member)
+	m.step(plan.Step{Order: plan.Order{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}},
+		h.Name, "comes", member)
 	m.step(plan.Step{
-		Requires: []plan.Condition{m.started(h.Name)}, Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)},
+		Order: plan.Order{Requires: []plan.Condition{m.started(h.Name)},
+			Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)}},
 	}, h.Name, "votes", etcdmember.Vote{Member: member})
 	for i := range m.listed {
 		m.listed[i].Learner = m.listed[i].Learner && m.listed[i].Name != h.Name

@@ -106,9 +106,10 @@ func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.St
 		return plan.Step{}, err
 	}
 	return plan.Step{
-		StepID: plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name}, Resources: []resource.Resource{manifest},
+		StepID:    plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name},
+		Resources: []resource.Resource{manifest},
 		// readiness needs a quorum, which is now this one member
-		Ensures: []resource.Probe{runs, readyProbe(in.Etcd, in.Host)},
+		Health: plan.Health{Ensures: []resource.Probe{runs, readyProbe(in.Etcd, in.Host)}},
 	}, nil
 }
 

@@ -34,8 +34,8 @@ func restoreSteps(in Input) ([]plan.Step, error) {
 	var steps []plan.Step
 	for _, h := range in.Etcd.Hosts {
 		program, _ := component.Program(in.BundleOf(h), name)
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Restored}, Requires: in.First(h.Name),
-			Resources: []resource.Resource{
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Restored},
+			Order: plan.Order{Requires: in.First(h.Name)}, Resources: []resource.Resource{
 				dataDirectory(in.Etcd), program,
 				etcdmember.Restored{Backup: in.Restore.Backup, Restore: in.Restore.ID, Bump: in.Restore.Bump,
 					Name:    h.Name,

@@ -58,8 +58,8 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 			StepID:    plan.StepID{Host: h.Name, Name: Programs},
 			Resources: append(component.Members(in.BundleOf(h), program), binary),
 			// Drain first: a kubelet that restarts after this step runs the new version.
-			Needs:    []plan.Goal{component.Prepared(h.Name), component.Drained(h.Name)},
-			Provides: []plan.Goal{component.Binaries(h.Name)},
+			Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name), component.Drained(h.Name)},
+				Provides: []plan.Goal{component.Binaries(h.Name)}},
 		})
 	}
 	return steps, nil
@@ -86,11 +86,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		binary, _ := component.Program(in.BundleOf(h), program)
 		s := plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
+			StepID: plan.StepID{Host: h.Name, Name: Step}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
 			Resources: resources(in, h, f, binary, config),
-			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), keyuse.Goal(in, h)},
-			Steady:  true, // a kubelet that has just started may miss a manifest change
-			Ensures: probes(in.Cluster, h),
+			Order: plan.Order{Needs: needs(in, h),
+				Provides: []plan.Goal{component.Kubelet(h.Name), keyuse.Goal(in, h)}},
+			// a kubelet that has just started may miss a manifest change
+			Health: plan.Health{Steady: true, Ensures: probes(in.Cluster, h)},
 		}
 		if transition.Outdated(in, h) {
 			s.Needs = append(s.Needs, component.APIVersionsKnown)

@@ -24,11 +24,11 @@ func reconnectSteps(in component.Context, h v1alpha1.Host) []plan.Step {
 		return nil
 	}
 	return []plan.Step{{
-		StepID: plan.StepID{Host: h.Name, Name: reconnectStep}, Group: cluster.GroupOf(h),
+		StepID: plan.StepID{Host: h.Name, Name: reconnectStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
 		Resources: []resource.Resource{
 			systemd.KubeletReconnected{Manifest: path.Join(staticpod.Dir, "kube-apiserver.yaml")}},
-		Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: Step})},
-		Needs:    []plan.Goal{component.APIServer(h.Name)}, Provides: []plan.Goal{component.Kubelet(h.Name)},
-		Ensures: probes(in.Cluster, h),
+		Order: plan.Order{Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: Step})},
+			Needs: []plan.Goal{component.APIServer(h.Name)}, Provides: []plan.Goal{component.Kubelet(h.Name)}},
+		Health: plan.Health{Ensures: probes(in.Cluster, h)},
 	}}
 }

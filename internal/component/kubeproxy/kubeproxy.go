@@ -24,9 +24,9 @@ var manifest string
 // Steps returns the step that deploys kube-proxy, and the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{
-		StepID:   plan.StepID{Host: in.Executor, Name: Step},
-		Needs:    []plan.Goal{component.Access, component.NodeImages, component.Upgraded},
-		Provides: []plan.Goal{component.Networked},
+		StepID: plan.StepID{Host: in.Executor, Name: Step},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.Upgraded},
+			Provides: []plan.Goal{component.Networked}},
 	}
 	if in.Cluster.KubeProxy.Disabled {
 		step.Resources = in.OnlyObjects(owner, nil)

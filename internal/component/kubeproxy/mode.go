@@ -66,8 +66,9 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		steps = append(steps, plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: DefaultModeStep}, Resources: []resource.Resource{record},
-			Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)},
+			StepID:    plan.StepID{Host: h.Name, Name: DefaultModeStep},
+			Resources: []resource.Resource{record},
+			Order:     plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}},
 		})
 	}
 	return steps, nil

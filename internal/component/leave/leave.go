@@ -68,7 +68,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			steps = append(steps, stop(in, h.Name, ""))
 		}
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
-		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: membersRemoved(in, h.Name)}
+		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
+			Order: plan.Order{Needs: membersRemoved(in, h.Name)}}
 		if ends {
 			ended.Resources = transition.RetireMember(in.Context, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
@@ -132,8 +133,8 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
 	drain := plan.Step{
-		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Leaves: l.Name, Requires: begin,
-		Needs:     []plan.Goal{component.Access},
+		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Disruption: plan.Disruption{Leaves: l.Name},
+		Order:     plan.Order{Requires: begin, Needs: []plan.Goal{component.Access}},
 		Resources: []resource.Resource{kubenode.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
 	}
 	steps = append(steps, drain)
@@ -150,18 +151,19 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 		retire := slices.Concat(transition.RetireMember(in.Context, in.Cluster.MainEtcd(), l.Name, *l.Host),
 			transition.RetireMember(in.Context, in.Cluster.EventsEtcd(), l.Name, *l.Host))
 		if len(retire) > 0 {
-			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Leaves: l.Name, Requires: done, Needs: needs,
-				Resources: retire}
+			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Disruption: plan.Disruption{Leaves: l.Name},
+				Order: plan.Order{Requires: done, Needs: needs}, Resources: retire}
 			steps, done = append(steps, s), append(slices.Clip(done), plan.After(s.StepID))
 		}
-		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Leaves: l.Name, Reset: true, Requires: done,
-			Needs: needs}
+		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Disruption: plan.Disruption{Leaves: l.Name},
+			Action: plan.Reset{}, Order: plan.Order{Requires: done, Needs: needs}}
 		steps, done, needs = append(steps, reset), []plan.Condition{plan.After(reset.StepID)}, nil
 	}
 	node := plan.Step{
-		StepID: plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"}, Leaves: l.Name, Requires: done,
-		Needs:     needs,
-		Resources: []resource.Resource{kubenode.Absent{API: in.API, Name: l.Name}},
+		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},
+		Disruption: plan.Disruption{Leaves: l.Name},
+		Order:      plan.Order{Requires: done, Needs: needs},
+		Resources:  []resource.Resource{kubenode.Absent{API: in.API, Name: l.Name}},
 	}
 	return append(steps, node), plan.After(node.StepID)
 }
@@ -174,9 +176,11 @@ func membersRemoved(in Input, host string) []plan.Goal {
 
 // stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it.
 func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
-	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop}, Leaves: leaves, Requires: slices.Clone(after),
-		Needs: []plan.Goal{component.Balanced}, Provides: []plan.Goal{component.APIServerGone(name)},
-		Outages: []plan.Outage{component.APIServerOutage(in.Cluster, name)}}
+	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop},
+		Disruption: plan.Disruption{Leaves: leaves,
+			Outages: []plan.Outage{component.APIServerOutage(in.Cluster, name)}},
+		Order: plan.Order{Requires: slices.Clone(after), Needs: []plan.Goal{component.Balanced},
+			Provides: []plan.Goal{component.APIServerGone(name)}}}
 	if leaves == "" {
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}

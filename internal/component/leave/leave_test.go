@@ -57,7 +57,7 @@ func summarize(steps []plan.Step, problems []plan.Finding) string {
 		for _, r := range s.Resources {
 			does = append(does, r.ID().String())
 		}
-		if s.Reset {
+		if s.Resets() {
 			does = append(does, "reset")
 		}
 		for _, c := range s.Requires {

@@ -35,7 +35,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !answered || !in.Cluster.Balancer(h) && !in.Cluster.UsesLoadBalancer(h) {
 			continue
 		}
-		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
+		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+			Disruption: plan.Disruption{Group: cluster.GroupOf(h)}}
 		if in.Cluster.Balancer(h) {
 			s.Resources, s.Ensures = []resource.Resource{files.Directory{Path: "/etc/kubewright"}},
 				[]resource.Probe{systemd.UnitActive{Name: Unit}}

@@ -75,7 +75,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			objects[i], err = objectset.ObjectsOf(m)
 		}
 		if err != nil {
-			steps[i].Unavailable = true
+			steps[i].Action = plan.Unavailable{}
 			findings = append(findings, plan.Finding{Blocks: true, Application: m.Name,
 				Message: "manifest " + m.Name + ": " + err.Error(),
 				Remedy:  "No objects of any manifest are deleted until this is corrected"})
@@ -88,13 +88,16 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		listings[i] = objectset.ListingOf(objects[i])
 	}
 	for i, m := range entries {
-		if steps[i].Unavailable {
+		if steps[i].Unavailable() {
 			continue
 		}
 		findings = append(findings, emptyFiles(m)...)
 		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
 			CreateOnce: m.CreateOnce, Wait: m.Wait}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
+		if len(steps[i].Ensures) > 0 {
+			steps[i].Timeout = m.Wait
+		}
 		if prunes && !m.CreateOnce {
 			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
 		}
@@ -130,7 +133,7 @@ func emptyFiles(m application.Manifest) []plan.Finding {
 
 func step(in component.Context, name, application string) plan.Step {
 	return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Application: application,
-		Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady}}
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady}}}
 }
 
 func entryStep(in component.Context, m application.Manifest) plan.Step {

@@ -62,7 +62,7 @@ func TestOversizedEntry(t *testing.T) {
 	in.Cluster.Applications.Manifests[0].Objects[0].JSON = make([]byte, 32<<20)
 	steps, findings := manifests.Steps(in)
 	if len(findings) != 1 || findings[0].Application != "large" || !strings.Contains(findings[0].Message, "32 MiB") ||
-		!steps[0].Unavailable || len(steps[1].Resources) != 1 {
+		!steps[0].Unavailable() || len(steps[1].Resources) != 1 {
 		t.Errorf("findings = %v", findings)
 	}
 }

@@ -42,8 +42,8 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 			// Unpack a separate copy, because another step installs and removes the load balancer's copy.
 			image, _ := hostimage.Unpacked(in.BundleOf(h), haproxy, "metrics")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
-				Needs:     []plan.Goal{component.Prepared(h.Name)},
-				Resources: resources(in.Cluster, h, image), Ensures: probes(in.Cluster, h)})
+				Order:     plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
+				Resources: resources(in.Cluster, h, image), Health: plan.Health{Ensures: probes(in.Cluster, h)}})
 		}
 	}
 	return steps, nil

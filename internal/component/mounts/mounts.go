@@ -34,7 +34,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		problems = append(problems, findings(h.Name, f.Mounts, blockingHost(dirs))...)
 		if list := append(checks(dirs, f.Mounts), dropIns(dirs, f.Mounts)...); len(list) > 0 {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: list,
-				Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}})
+				Order: plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}}})
 		}
 	}
 	for _, l := range in.Leaving {

@@ -125,7 +125,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	var stepErr error
 	step := func(name string, list []map[string]any) plan.Step {
-		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Needs: []plan.Goal{component.Access}}
+		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name},
+			Order: plan.Order{Needs: []plan.Goal{component.Access}}}
 		objects, err := asObjects(in, calicoDataOwner, list)
 		s.Resources = component.AsResources(objects)
 		stepErr = errors.Join(stepErr, err)
@@ -140,8 +141,9 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	all := in.OnlyObjects(calicoOwner, objects)
 	workloads := plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: slices.Clip(all[:len(all)-1]), Ensures: component.AsProbes(nodes),
-		Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked},
+		Resources: slices.Clip(all[:len(all)-1]),
+		Health:    plan.Health{Ensures: component.AsProbes(nodes)},
+		Order:     plan.Order{Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked}},
 	}
 	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts, so the old key must stay valid
 	// until that restart.
@@ -160,8 +162,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = []plan.Step{definitions, workloads, pools}
 	}
 	// Prune last, because Typha must keep running while any node uses it.
-	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep},
-		Resources: all[len(all)-1:], Ensures: component.AsProbes(others)})
+	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: all[len(all)-1:],
+		Health: plan.Health{Ensures: component.AsProbes(others)}})
 	for i := 1; i < len(steps); i++ {
 		steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
 	}
@@ -172,7 +174,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 // after the Pods that depend on Calico are replaced, and before Calico's state on the hosts is cleaned up.
 func calicoRemovalSteps(in component.Context) []plan.Step {
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: in.OnlyObjects(calicoOwner, nil), Needs: []plan.Goal{component.Access}}
+		Resources: in.OnlyObjects(calicoOwner, nil), Order: plan.Order{Needs: []plan.Goal{component.Access}}}
 	var steps []plan.Step
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		k := in.Hosts[h.Name].Kubernetes
@@ -183,7 +185,8 @@ func calicoRemovalSteps(in component.Context) []plan.Step {
 			workloads.Requires = append(workloads.Requires, plan.After(plan.StepID{Host: h.Name, Name: AddressStep}))
 		}
 		steps = append(steps, plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: leftStep}, Requires: []plan.Condition{plan.After(workloads.StepID)},
+			StepID:    plan.StepID{Host: h.Name, Name: leftStep},
+			Order:     plan.Order{Requires: []plan.Condition{plan.After(workloads.StepID)}},
 			Resources: []resource.Resource{container.Calico{Record: *k.Calico, Gone: true}},
 		})
 	}

@@ -24,7 +24,8 @@ const recordStep = "Calico record"
 func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 	n := in.Cluster.Network
 	v4, _ := families(n)
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: recordStep}, Needs: []plan.Goal{component.Images(h.Name)}}
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: recordStep},
+		Order: plan.Order{Needs: []plan.Goal{component.Images(h.Name)}}}
 	record := facts.Calico{BlockSizes: blockSizes(n)}
 	if record.Tunnel, _ = n.Calico.Tunnel(); record.Tunnel == v1alpha1.IPIP {
 		module := kernel.Module{Name: "ipip"}

@@ -32,7 +32,7 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 		step := func(name string, r resource.Resource) plan.Step {
 			// flanneld needs the API to start.
 			return plan.Step{StepID: plan.StepID{Host: h.Name, Name: name}, Resources: []resource.Resource{r},
-				Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}}
+				Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}}}
 		}
 		if a := c.PodFamilyAddresses(h); len(a) == 2 && splitInterfaces(f, a) == "" {
 			s := step(flannelAddressStep, kubenode.FlannelAddress{Node: h.Name, API: asKubelet(in, h), Address: a[1],

@@ -133,8 +133,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
-		Ensures:   component.AsProbes(p.workloads(in.Cluster, in.API)),
-		Needs:     []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
+		Health:    plan.Health{Ensures: component.AsProbes(p.workloads(in.Cluster, in.API))},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
+			Provides: []plan.Goal{component.Networked}},
 	})
 	problems = calicoGuard(in)
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
@@ -162,7 +163,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 // configuration returns the step that writes the CNI configuration on a node.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep}, Needs: []plan.Goal{component.Prepared(h.Name)}}
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep},
+		Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 	if p.needsNodeObject {
 		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
 	}
@@ -190,9 +192,9 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 // existing Pods.
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
-		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Group: cluster.GroupOf(h),
-		Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
-		Needs:    []plan.Goal{component.Kubelet(h.Name), component.Access},
+		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
+		Order: plan.Order{Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
+			Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 	}
 	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration
 		s.Resources = []resource.Resource{container.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),

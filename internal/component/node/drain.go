@@ -15,11 +15,13 @@ import (
 // sending requests to evicted Pods. The node counts as disrupted until it is back with its new kubelet.
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
-		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
+		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name},
+		Disruption: plan.Disruption{Group: cluster.GroupOf(h),
+			Until: plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}},
 		Resources: []resource.Resource{kubenode.Drain{API: in.API, Node: h.Name, Returns: true}},
-		Needs:     append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name)),
-		Provides:  []plan.Goal{component.Drained(h.Name)},
-		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
+		Order: plan.Order{Needs: append(transition.Settled(in, h), component.Access, component.Networked,
+			component.Images(h.Name)),
+			Provides: []plan.Goal{component.Drained(h.Name)}},
 	}
 	if transition.Outdated(in, h) {
 		s.Needs = append(s.Needs, component.APIVersionsKnown)

@@ -52,7 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID:    plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
 			Resources: []resource.Resource{node},
-			Needs:     []plan.Goal{component.Kubelet(h.Name), component.Access},
+			Order:     plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 		}
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)

@@ -44,10 +44,11 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	}
 	users := usersFile(c)
 	for _, h := range in.With(v1alpha1.RegistryRole) {
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.RegistryHosts,
-			Needs:     []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name)},
-			Provides:  []plan.Goal{keyuse.Goal(in, h)},
-			Resources: resources(in, h, users), Ensures: ensures(c, h)})
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+			Disruption: plan.Disruption{Group: cluster.RegistryHosts},
+			Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name)},
+				Provides: []plan.Goal{keyuse.Goal(in, h)}},
+			Resources: resources(in, h, users), Health: plan.Health{Ensures: ensures(c, h)}})
 	}
 	return steps, leaving(in)
 }

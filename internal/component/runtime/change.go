@@ -70,9 +70,10 @@ func criticalPods(in component.Context, h v1alpha1.Host) resource.Probe {
 // step, it holds back the uncordon, the removal of the old runtime, and the next host.
 func proofStep(in component.Context, h v1alpha1.Host) plan.Step {
 	return plan.Step{
-		StepID:  plan.StepID{Host: h.Name, Name: "Pods under the new runtime"},
-		Ensures: []resource.Probe{criticalPods(in, h)},
-		Needs:   []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{component.RuntimesProven},
+		StepID: plan.StepID{Host: h.Name, Name: "Pods under the new runtime"},
+		Health: plan.Health{Ensures: []resource.Probe{criticalPods(in, h)}},
+		Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name)},
+			Provides: []plan.Goal{component.RuntimesProven}},
 	}
 }
 

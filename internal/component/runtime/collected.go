@@ -43,9 +43,10 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 			continue
 		}
 		s := plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: CollectedImages}, Application: CollectedImages,
-			Resources: []resource.Resource{collectedResource(in, h, selected)},
-			Needs:     []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)},
+			StepID:      plan.StepID{Host: h.Name, Name: CollectedImages},
+			Application: CollectedImages,
+			Resources:   []resource.Resource{collectedResource(in, h, selected)},
+			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}
 		for _, entry := range selected.users {
 			s.Provides = append(s.Provides, component.ApplicationImages(entry))

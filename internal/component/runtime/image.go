@@ -17,8 +17,7 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 	s := plan.Step{
 		StepID:    plan.StepID{Host: h.Name, Name: Images},
 		Resources: []resource.Resource{e.images(in, h, imagesOf(in, h))},
-		Requires:  after,
-		Provides:  []plan.Goal{component.Images(h.Name)},
+		Order:     plan.Order{Requires: after, Provides: []plan.Goal{component.Images(h.Name)}},
 	}
 	if !transition.Drains(in, h) { // on a drained node the binaries wait for the drain, which needs the images
 		// The binaries share blobs with image layers, so this order transfers them only once.

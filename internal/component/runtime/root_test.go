@@ -20,8 +20,9 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 	c, f := load(t, settings), server
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
 	answers := systemd.HTTPAnswers{Name: "etcd"}
-	member := plan.Step{Group: cluster.ControlPlanes, Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")},
-		Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}
+	member := plan.Step{Disruption: plan.Disruption{Group: cluster.ControlPlanes},
+		Order:  plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}},
+		Health: plan.Health{Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}}
 	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
 		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause", false)))
 		if !own {
@@ -30,7 +31,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 		f.Kubernetes.RuntimeRoot = root
 		steps, warnings := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f},
 			Bundle: bundle.NewSet(testBundle())})
-		got := plan.Wire(append(steps, member))[0].Restores
+		got := plan.Wire(append(steps, member))[0].Inherited.Probes
 		same := slices.EqualFunc(got, want, func(a, b resource.Probe) bool { return a.ID() == b.ID() })
 		if !same || len(warnings) != len(want) {
 			t.Errorf("from %q: the step waits for %v, with warnings %v", f.Kubernetes.RuntimeRoot, got, warnings)

@@ -84,10 +84,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, e.findings(in, h)...)
 		}
 		s := plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
+			StepID: plan.StepID{Host: h.Name, Name: Step}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
 			Resources: slices.Concat(programs, selinuxLabels(in, h), cniDirectories(), earlierCNI(in, h),
 				e.resources(in, h, pause)),
-			Ensures: e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
+			Health: plan.Health{Ensures: e.ensures},
+			Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 		if transition.ChangesRuntime(in, h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))

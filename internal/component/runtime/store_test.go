@@ -18,8 +18,9 @@ func TestCorruptStore(t *testing.T) {
 	c, f := load(t, ""), server
 	f.Kubernetes.Runtime, f.Kubernetes.RuntimeRoot = "containerd", c.Runtime.Root
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
-	member := plan.Step{Group: cluster.ControlPlanes, Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")},
-		Outages: []plan.Outage{{Service: "etcd"}}}
+	member := plan.Step{
+		Disruption: plan.Disruption{Group: cluster.ControlPlanes, Outages: []plan.Outage{{Service: "etcd"}}},
+		Order:      plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}}}
 	for _, want := range []struct {
 		store          facts.RuntimeStore
 		blocks, forced bool // whether the plan is blocked without and with --force
@@ -37,11 +38,11 @@ func TestCorruptStore(t *testing.T) {
 			t.Errorf("%+v: the findings are %v", want.store, findings)
 		}
 		s := plan.Wire(append(steps, member))[0]
-		if len(s.Outages) != 1 || !slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
+		if len(s.AllOutages()) != 1 || !slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
 			rebuilt, ok := r.(containerd.StoreRebuilt)
 			return ok && rebuilt.LosesImages != want.store.OnlyBundle
 		}) {
-			t.Errorf("%+v: the step has the outages %v and the resources %v", want.store, s.Outages, s.Resources)
+			t.Errorf("%+v: the step has the outages %v and the resources %v", want.store, s.AllOutages(), s.Resources)
 		}
 		if got, _ := StoreHealth(c, c.Hosts[0], f); !strings.Contains(got.Remedy, want.remedy) {
 			t.Errorf("%+v: status suggests %q", want.store, got.Remedy)

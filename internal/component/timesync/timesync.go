@@ -52,8 +52,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Step},
 			Resources: d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
-			Ensures:   []resource.Probe{d.syncProbe(serves[h.Name])},
-			Needs:     []plan.Goal{component.Prepared(h.Name)},
+			Health:    plan.Health{Ensures: []resource.Probe{d.syncProbe(serves[h.Name])}},
+			Order:     plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 		if !serves[h.Name] && len(serverSteps) > 0 {
 			s.Requires = []plan.Condition{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}

@@ -32,8 +32,10 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 		for _, h := range c.With(v1alpha1.ControlPlane) {
 			if _, ok := hosts[h.Name]; ok {
 				steps = append(steps, plan.Step{
-					StepID: plan.StepID{Host: h.Name, Name: remembered.step}, Resources: []resource.Resource{f},
-					Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
+					StepID:    plan.StepID{Host: h.Name, Name: remembered.step},
+					Resources: []resource.Resource{f},
+					Order: plan.Order{
+						Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}},
 				})
 			}
 		}

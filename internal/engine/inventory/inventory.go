@@ -107,8 +107,11 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 			f := files.NewFile(agent.InventoryFile, string(content)+"\n")
 			f.Mode, f.ShowMasked = 0o600, true
 			steps = append(steps, plan.Step{
-				StepID: plan.StepID{Host: h.Name, Name: inventoryStep}, Resources: []resource.Resource{f},
-				Requires: append([]plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}, gone...),
+				StepID:    plan.StepID{Host: h.Name, Name: inventoryStep},
+				Resources: []resource.Resource{f},
+				Order: plan.Order{
+					Requires: append([]plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
+						gone...)},
 			})
 		}
 	}

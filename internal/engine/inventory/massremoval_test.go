@@ -100,7 +100,8 @@ func TestManyLeave(t *testing.T) {
 					l.Host, l.Unreachable = &facts.Host{}, ""
 				}
 				leavers = append(leavers, l)
-				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name}, Leaves: name})
+				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name},
+					Disruption: plan.Disruption{Leaves: name}})
 			}
 			problems := GuardMassRemoval(model, hosts, forget, leavers, steps)
 			if c.message == "" {

@@ -20,7 +20,7 @@ func OfApplications(steps []Step, findings []Finding, found map[StepID]Differenc
 		}
 		if replaced := found[s.StepID].removals; len(replaced) > 0 {
 			p.remove(Step{StepID: StepID{s.Host, "cleanup after " + s.Name}, Application: s.Application,
-				Requires: []Condition{After(s.StepID)}}, replaced, nil, nil)
+				Order: Order{Requires: []Condition{After(s.StepID)}}}, replaced, nil, nil)
 		}
 	}
 	return p
@@ -75,7 +75,7 @@ func (p *Plan) BlockedApplications(cluster *Plan) map[StepID]error {
 		switch why := cmp.Or(hosts[""], hosts[s.Host], cluster.Missing[s.Host]); {
 		case byName[s.Application] != nil:
 			blocked[s.StepID] = byName[s.Application]
-		case s.Unavailable, why != "" && left[s.StepID] != nil:
+		case s.Unavailable(), why != "" && left[s.StepID] != nil:
 			blocked[s.StepID] = fmt.Errorf("not started on %s: %s", s.Host, cmp.Or(why, "the host is blocked"))
 		}
 	}
@@ -121,7 +121,7 @@ func (p *Plan) NextApplications(cluster *Plan, ended map[StepID]error) (*Plan, e
 			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
 		}
 		// Only the order is needed. The steps that run have their resources in next.Steps.
-		step := Step{StepID: s.StepID, Requires: s.Requires}
+		step := Step{StepID: s.StepID, Order: Order{Requires: s.Requires}}
 		if s.Application != "" {
 			step, step.Resources = s, nil
 		}
@@ -139,7 +139,7 @@ func (p *Plan) failures() map[StepID]error {
 	for _, s := range p.Graph {
 		if _, missing := p.Missing[s.Host]; missing {
 			failed[s.StepID] = fmt.Errorf("%s is unreachable", s.Host)
-		} else if s.Unavailable || left[s.StepID] != nil {
+		} else if s.Unavailable() || left[s.StepID] != nil {
 			failed[s.StepID] = fmt.Errorf("step %q is not done on %s", DisplayName(s.Name), s.Host)
 		}
 	}

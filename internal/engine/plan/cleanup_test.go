@@ -8,8 +8,13 @@ import (
 )
 
 func TestCleanUpIsGuarded(t *testing.T) {
+	t.Run("incomplete", func(t *testing.T) { checkCleanUp(t, plan.Incomplete{}) })
+	t.Run("unavailable", func(t *testing.T) { checkCleanUp(t, plan.Unavailable{}) })
+}
+
+func checkCleanUp(t *testing.T, onM3 plan.Action) {
 	orphan := resource.ID{Kind: "unit", Name: "b.service"}
-	all := append(steps(), plan.Step{StepID: id("m3", "incomplete"), Incomplete: true})
+	all := append(steps(), plan.Step{StepID: id("m3", "incomplete"), Action: onM3})
 	p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1", "m2", "m3"},
 		Found: compared(all, map[string]plan.Observation{
 			"m1": {Removals: []resource.ID{orphan}},

@@ -18,7 +18,7 @@ func (s *StepChange) Removes() bool {
 
 // destroys reports whether every change of one of the step's resources is destructive.
 func (s *StepChange) destroys(id resource.ID) bool {
-	return s.Reset || s.Name != CleanUp && kinds.TraitsOf(id).Risk == resource.RiskDestructive
+	return s.Resets() || s.Name != CleanUp && kinds.TraitsOf(id).Risk == resource.RiskDestructive
 }
 
 // target identifies a resource regardless of which host applies it. The host is empty for a cluster-wide resource.
@@ -72,11 +72,11 @@ func (p *Plan) Announcement() Announcement {
 	}
 	for _, s := range p.Graph {
 		a.leaving[s.Leaves] = warned[s.Leaves]
-		a.incomplete[s.Host] = a.incomplete[s.Host] || s.Incomplete
+		a.incomplete[s.Host] = a.incomplete[s.Host] || s.preventsCleanup()
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		if s.Reset && s.Leaves != "" { // the warning about a renamed host has no host, but the plan shows its reset
+		if s.Resets() && s.Leaves != "" { // the warning about a rename has no host, but the plan shows the reset
 			a.leaving[s.Leaves] = true
 		}
 		for _, r := range s.Changes {

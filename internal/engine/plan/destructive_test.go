@@ -13,7 +13,7 @@ func TestAnnouncement(t *testing.T) {
 	step := plan.Step{StepID: id("m1", "etcd"), Resources: []resource.Resource{stale}}
 	leaving := step
 	leaving.Leaves = "m1"
-	reset := plan.Step{StepID: id("m1", "reset"), Leaves: "m1", Reset: true}
+	reset := plan.Step{StepID: id("m1", "reset"), Disruption: plan.Disruption{Leaves: "m1"}, Action: plan.Reset{}}
 	change := func(s plan.Step, r resource.ID) []plan.StepChange {
 		return []plan.StepChange{{Step: s, Changes: []plan.ResourceChange{{Resource: r}}}}
 	}
@@ -41,7 +41,7 @@ func TestAnnouncement(t *testing.T) {
 			change(leaving, stale.ID()), false},
 		{"a cleanup that follows a stage", plan.Plan{}, cleanup, true},
 		{"a cleanup that was withheld",
-			plan.Plan{Graph: []plan.Step{{StepID: id("m1", "incomplete"), Incomplete: true}}}, cleanup, false},
+			plan.Plan{Graph: []plan.Step{{StepID: id("m1", "incomplete"), Action: plan.Incomplete{}}}}, cleanup, false},
 	} {
 		if got := c.first.Announcement().Exceeded(&plan.Plan{Steps: c.later}); (len(got) == 0) != c.announced {
 			t.Errorf("%s: got %v", c.name, got)

@@ -39,7 +39,7 @@ func (s *StepChange) escalations() []Escalation {
 		return nil
 	}
 	var list []Escalation
-	for _, p := range slices.Concat(s.Ensures, s.Restores) {
+	for _, p := range s.Probes() {
 		why := s.failure(p)
 		x := resource.EscalationOf(p, why)
 		e := Escalation{Probe: p.ID()}
@@ -109,7 +109,7 @@ func (s *StepChange) restarts() []Escalation {
 
 // OutagesOf returns the service replicas, such as etcd members, that an escalation stops.
 func (s *StepChange) OutagesOf(x resource.Escalation) []Outage {
-	return slices.DeleteFunc(slices.Clone(s.Outages), func(o Outage) bool {
+	return slices.DeleteFunc(s.AllOutages(), func(o Outage) bool {
 		return len(o.Causes) > 0 && !slices.Contains(o.Causes, x.Restarts)
 	})
 }

@@ -16,7 +16,8 @@ import (
 func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan {
 	t.Helper()
 	const name = "kubelet.service"
-	steps := []plan.Step{{StepID: id("m1", "kubelet"), Ensures: []resource.Probe{systemd.UnitActive{Name: name}},
+	steps := []plan.Step{{StepID: id("m1", "kubelet"),
+		Health:    plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: name}}},
 		Resources: []resource.Resource{systemd.Unit{Name: name, Active: true, Enabled: true}}}}
 	o := plan.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
 	if why != "" {
@@ -58,7 +59,7 @@ func TestEscalationForAnotherStepsService(t *testing.T) {
 	probe := systemd.HTTPAnswers{Name: "kubelet", Recovery: systemd.Recovery{Restart: systemd.Restart(unit.Name)}}
 	steps := []plan.Step{
 		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{unit}},
-		{StepID: id("m1", "connection"), Ensures: []resource.Probe{probe}},
+		{StepID: id("m1", "connection"), Health: plan.Health{Ensures: []resource.Probe{probe}}},
 	}
 	for name, c := range map[string]struct {
 		unit     resource.Observed

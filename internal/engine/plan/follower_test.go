@@ -16,7 +16,7 @@ func TestFollower(t *testing.T) {
 	runs := container.StaticPodRuns{Name: "etcd", Manifest: manifest.Path}
 	serves := systemd.HTTPAnswers{Name: "etcd"}
 	s := Step{StepID: StepID{Host: "m1", Name: "etcd"}, Resources: []resource.Resource{manifest},
-		Ensures: []resource.Probe{runs, serves}}
+		Health: Health{Ensures: []resource.Probe{runs, serves}}}
 	is := func(content string) resource.Observed {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"type": "file", "mode": "0644",
 			"owner": "root:root", "digest": resource.DigestOf([]byte(content))}}

@@ -24,6 +24,15 @@ type Goal struct {
 
 func (g Goal) String() string { return strings.TrimSpace(g.Host + " " + g.Name) }
 
+// Inherited holds the limits and checks that a step takes over from the steps whose services it interrupts.
+type Inherited struct {
+	From    []StepID
+	Groups  []string
+	Outages []Outage
+	Probes  []resource.Probe
+	Leads   bool
+}
+
 // Wire converts the goals (named states) that steps need, interrupt and provide into direct dependencies between steps.
 // A goal that no step provides counts as reached, because nothing is left to do for it. If an unreachable host must
 // keep a goal from being reached, a placeholder step provides the goal.
@@ -37,7 +46,7 @@ func Wire(steps []Step) []Step {
 	}
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
-		s.Requires, s.Outages = slices.Clip(s.Requires), slices.Clip(s.Outages)
+		s.Requires = slices.Clip(s.Requires)
 		for _, g := range s.Needs {
 			if of := by[g]; len(of) > 0 {
 				s.Requires = append(s.Requires, Condition{Name: g.String(), Of: of, AtLeast: g.AtLeast,
@@ -63,17 +72,17 @@ func Wire(steps []Step) []Step {
 // stop records that step s interrupts the service that another step (the argument provider) sets up. Step s then obeys
 // that step's disruption groups and replica checks.
 func (s *Step) stop(provider Step) {
-	if slices.Contains(s.Affects, provider.StepID) {
+	if slices.Contains(s.Inherited.From, provider.StepID) {
 		return
 	}
-	s.Affects = append(s.Affects, provider.StepID)
-	s.Leads = s.Leads || provider.Leads
-	if provider.Group != s.Group && !slices.Contains(s.OtherGroups, provider.Group) {
-		s.OtherGroups = append(s.OtherGroups, provider.Group)
+	s.Inherited.From = append(s.Inherited.From, provider.StepID)
+	s.Inherited.Leads = s.Inherited.Leads || provider.Leads
+	if !slices.Contains(s.Groups(), provider.Group) {
+		s.Inherited.Groups = append(s.Inherited.Groups, provider.Group)
 	}
 	for _, o := range provider.Outages {
 		o.Causes = nil // these resources belong to the other step; s does not change them
-		s.Outages = append(s.Outages, o)
+		s.Inherited.Outages = append(s.Inherited.Outages, o)
 	}
 }
 
@@ -85,7 +94,7 @@ func (s *Step) restart(provider Step, awaited bool) {
 		// Skip a health probe that depends on a resource of the step that sets up the service, unless that step runs
 		// before s. The resource might not be written yet, so the probe could not pass.
 		if _, follows := p.(resource.Follower); !follows || awaited {
-			s.Restores = append(s.Restores, p)
+			s.Inherited.Probes = append(s.Inherited.Probes, p)
 		}
 	}
 }

@@ -31,7 +31,7 @@ type Instance struct {
 
 // ExpectedOutages returns the service replicas, such as etcd members, that the step's planned changes will stop.
 func (s *StepChange) ExpectedOutages() []Outage {
-	return slices.DeleteFunc(slices.Clone(s.Outages), func(o Outage) bool {
+	return slices.DeleteFunc(s.AllOutages(), func(o Outage) bool {
 		return !slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
 			return r.disturbs() && (len(o.Causes) == 0 || slices.Contains(o.Causes, r.Resource))
 		})
@@ -46,7 +46,7 @@ func (s *StepChange) Fails(p resource.Probe) bool {
 // Repairs reports whether the step only disrupts services that are already down. For a step that replaces several
 // static Pods, this requires that its replica of a replicated service is down, or that every replaced Pod is down.
 func (s *StepChange) Repairs() bool {
-	for _, o := range s.Outages {
+	for _, o := range s.AllOutages() {
 		if o.Instance.Probe != nil && s.Fails(o.Instance.Probe) {
 			return true
 		}

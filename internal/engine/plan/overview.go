@@ -159,7 +159,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 
 // warningColor returns the color for a disruptive change or a removal: red if data is lost or Pods are evicted, yellow
 // if something running stops, and none if only Kubewright used the resource.
-func warningColor(id resource.ID, a Action) string {
+func warningColor(id resource.ID, a Verb) string {
 	switch {
 	case id.Kind == "drain" || id.Kind == "host":
 		return red

@@ -14,14 +14,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// Action is the kind of change made to a resource.
-type Action string
+// Verb is the kind of change made to a resource.
+type Verb string
 
-// The actions.
+// The verbs.
 const (
-	Create Action = "create"
-	Update Action = "update"
-	Remove Action = "remove"
+	Create Verb = "create"
+	Update Verb = "update"
+	Remove Verb = "remove"
 )
 
 // Observation is the state that an agent observed on its host. It includes only resources that differ from the desired
@@ -41,7 +41,7 @@ type Observation struct {
 // ResourceChange describes the planned change of one resource.
 type ResourceChange struct {
 	Resource resource.ID       `json:"resource"`
-	Action   Action            `json:"action"`
+	Action   Verb              `json:"action"`
 	Changes  []resource.Change `json:"changes,omitempty"`
 	// stops is true for a removal that stops a running service. The field is not part of the plan's JSON or digest.
 	stops bool
@@ -178,14 +178,14 @@ func Make(in Input) (*Plan, error) {
 			p.Problems = append(p.Problems, w)
 		}
 		steps := byHost.Of(h)
-		if i := slices.IndexFunc(steps, func(s Step) bool { return s.Reset }); i >= 0 {
-			if len(d.removals) > 0 || steps[i].WithData {
+		if i := slices.IndexFunc(steps, Step.Resets); i >= 0 {
+			if len(d.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
 				p.Steps = append(p.Steps, reset(steps[i]))
 			}
 			continue
 		}
 		later := p.removeDropIns(h, d)
-		if !slices.ContainsFunc(steps, func(s Step) bool { return s.Incomplete }) {
+		if !slices.ContainsFunc(steps, Step.preventsCleanup) {
 			p.cleanUp(h, steps, later, d.running, replaced)
 		}
 	}

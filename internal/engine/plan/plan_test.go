@@ -41,9 +41,10 @@ func steps() []plan.Step {
 	for _, h := range []string{"m1", "m2", "m3"} {
 		all = append(all,
 			plan.Step{StepID: id(h, "before"), Resources: []resource.Resource{kernel.Sysctl{Name: "a.b", Value: "1"}}},
-			plan.Step{StepID: id(h, "service"), Group: "members", Resources: []resource.Resource{config, token, unit},
-				Ensures:  []resource.Probe{healthy},
-				Requires: []plan.Condition{plan.After(id(h, "before"))}},
+			plan.Step{StepID: id(h, "service"), Disruption: plan.Disruption{Group: "members"},
+				Resources: []resource.Resource{config, token, unit},
+				Health:    plan.Health{Ensures: []resource.Probe{healthy}},
+				Order:     plan.Order{Requires: []plan.Condition{plan.After(id(h, "before"))}}},
 		)
 	}
 	return all
@@ -240,7 +241,7 @@ m1
 
 // Warnings use the terms that users know, and are red only for losses, not for Kubewright's own cleanup.
 func TestWarningsInColor(t *testing.T) {
-	change := func(kind, name string, action plan.Action, c resource.Change) plan.ResourceChange {
+	change := func(kind, name string, action plan.Verb, c resource.Change) plan.ResourceChange {
 		return plan.ResourceChange{Resource: resource.ID{Kind: kind, Name: name}, Action: action,
 			Changes: []resource.Change{c}}
 	}
@@ -248,7 +249,7 @@ func TestWarningsInColor(t *testing.T) {
 	var steps []plan.StepChange
 	for _, host := range []string{"c1", "c2"} {
 		steps = append(steps, plan.StepChange{Step: plan.Step{StepID: id(host, "control plane"),
-			Group: "control planes"}, Changes: []plan.ResourceChange{
+			Disruption: plan.Disruption{Group: "control planes"}}, Changes: []plan.ResourceChange{
 			change("file", "/etc/old", plan.Remove, gone),
 			change("unit", "old.service", plan.Remove, gone),
 			change("file", "/etc/kubernetes/manifests/kube-apiserver.yaml", plan.Update,
@@ -574,12 +575,13 @@ func TestCheckSeesMistakes(t *testing.T) {
 	a, b := id("m1", "a"), id("m1", "b")
 	for want, steps := range map[string][]plan.Step{
 		"duplicate step m1 a":         {{StepID: a}, {StepID: a}},
-		`refers to unknown group "x"`: {{StepID: a, Group: "x"}},
-		"waits for unknown step m1 b": {{StepID: a, Requires: []plan.Condition{plan.After(b)}}},
+		`refers to unknown group "x"`: {{StepID: a, Disruption: plan.Disruption{Group: "x"}}},
+		"waits for unknown step m1 b": {{StepID: a, Order: plan.Order{Requires: []plan.Condition{plan.After(b)}}}},
 		"m1 has a duplicate resource unit a.service": {{StepID: a, Resources: []resource.Resource{unit}},
 			{StepID: b, Resources: []resource.Resource{unit}}},
-		"dependency cycle: m1 a waits for m1 b waits for m1 a": {{StepID: a, Requires: []plan.Condition{plan.After(b)}},
-			{StepID: b, Requires: []plan.Condition{plan.After(a)}}},
+		"dependency cycle: m1 a waits for m1 b waits for m1 a": {{StepID: a,
+			Order: plan.Order{Requires: []plan.Condition{plan.After(b)}}},
+			{StepID: b, Order: plan.Order{Requires: []plan.Condition{plan.After(a)}}}},
 	} {
 		if _, err := plan.Make(plan.Input{Steps: steps}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -600,8 +602,8 @@ func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 	steps := func(atLeast int) []plan.Step {
 		return []plan.Step{
 			{StepID: a},
-			{StepID: b, Requires: []plan.Condition{plan.After(c)}},
-			{StepID: c, Requires: []plan.Condition{{Of: []plan.StepID{a, b}, AtLeast: atLeast}}},
+			{StepID: b, Order: plan.Order{Requires: []plan.Condition{plan.After(c)}}},
+			{StepID: c, Order: plan.Order{Requires: []plan.Condition{{Of: []plan.StepID{a, b}, AtLeast: atLeast}}}},
 		}
 	}
 	if err := plan.Check(steps(1), nil); err != nil {

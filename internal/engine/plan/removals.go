@@ -13,7 +13,7 @@ func (p *Plan) Removals(more ...resource.Subject) []resource.Subject {
 	all := slices.Clone(more)
 	// A departing host counts even if its steps show no change yet, because a later round may run them.
 	for _, s := range p.Graph {
-		if s.Leaves != "" || s.Reset {
+		if s.Leaves != "" || s.Resets() {
 			all = append(all, resource.Subject{Kind: resource.SubjectHost, Name: cmp.Or(s.Leaves, s.Host)})
 		}
 	}

@@ -15,7 +15,7 @@ func pruningPlan() *plan.Plan {
 		r.Changes = append(r.Changes, resource.Change{What: name, Action: resource.Delete,
 			Removes: []resource.Subject{{Kind: resource.SubjectAddon, Name: "dns"}}})
 	}
-	return &plan.Plan{Graph: []plan.Step{{StepID: id("m1", "drain m2"), Leaves: "m2"}},
+	return &plan.Plan{Graph: []plan.Step{{StepID: id("m1", "drain m2"), Disruption: plan.Disruption{Leaves: "m2"}}},
 		Steps: []plan.StepChange{{Step: plan.Step{StepID: id("m1", "dns")}, Changes: []plan.ResourceChange{r}}}}
 }
 

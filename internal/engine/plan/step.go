@@ -5,6 +5,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -21,83 +22,85 @@ func (id StepID) String() string { return id.Host + " " + id.Name }
 // Step is the unit of ordering and progress: a list of resources that are applied in order on one host.
 type Step struct {
 	StepID
+	// Application names the user's application that the step applies, if any. Such a step may fail or be blocked
+	// without delaying the cluster's own steps, which must not depend on it. A step that serves several applications
+	// has its own name here.
+	Application string
+	// Action is nil for a step that only applies its resources.
+	Action    Action
 	Resources []resource.Resource
-	// Ensures lists the probes that must pass once the resources are applied. If they do not, the step fails and its
-	// dependents do not run.
-	Ensures []resource.Probe
+	Order
+	Disruption
+	Health
+	// Inherited is computed by Wire. Authors of steps leave it empty.
+	Inherited Inherited
+}
+
+// Order states when a step may start.
+type Order struct {
 	// Requires lists the conditions that must hold before the step starts.
 	Requires []Condition
 	// Needs lists the goals (named states) that must be reached before the step starts. Provides lists the goals that
-	// the step helps to reach. The Wire function converts both into dependencies between steps.
+	// the step helps to reach. Wire replaces both with conditions.
 	Needs, Provides []Goal
-	// Stops lists the services on the step's own host that the step interrupts, each identified by its goal. The Wire
-	// function gives the step the disruption groups and replica checks of the steps that set up these services, and
-	// lists those steps in Affects.
-	Stops []Goal
-	// Restarts lists services that the step interrupts, as Stops does, but the step also waits for them to become
-	// healthy again: the Wire function adds their probes to Restores.
-	Restarts []Goal
-	Affects  []StepID
-	// Outages lists the service replicas, such as etcd members, that the step stops if it is disruptive.
-	Outages []Outage
-	// Restores lists probes that must pass again before the step is done. Unlike the probes in Ensures, they are not
-	// checked during planning.
-	Restores []resource.Probe
-	// OtherGroups lists further disruption groups, besides Group, whose limits must allow the step to start.
-	OtherGroups []string
-	// Leads marks a step that restarts the etcd leader, whose host is therefore disrupted last.
-	Leads bool
-	// Steady, if true, makes the next steps on the same host wait until this step's probes have kept passing for a
-	// while. By default they start as soon as the probes pass.
-	Steady bool
-	// HealthyFor is the minimum time for which the probes must keep passing. It is meant for changes that other
-	// components react to with a delay.
-	HealthyFor time.Duration
-	// Group names the disruption group of the host that the step disrupts (see Member). It is empty if the step
-	// disrupts no host.
-	Group string
-	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
-	// node is uncordoned.
-	Until StepID
 	// Replaces lists resources on other hosts that this step's host no longer needs once the step is done. If those
 	// resources are orphaned, they are removed only after this step.
 	Replaces []resource.ID
+}
+
+// Disruption states which host and services a step interrupts, and for how long.
+type Disruption struct {
+	// Group names the disruption group of the host that the step disrupts (see Step.Member). It is empty if the step
+	// disrupts no host. The limits of OtherGroups must also allow the step to start.
+	Group       string
+	OtherGroups []string
 	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
 	// unreachable.
 	About string
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
-	// Reboot is set if the step's changes reboot its host, so that its connection is expected to drop.
-	Reboot *Reboot
-	// ShowsOutput marks a step whose progress messages are the output of a user's command. Each line becomes a note.
-	ShowsOutput bool
-	// Application names the user's manifest or chart that the step applies, if any. Such a step may fail or be blocked
-	// without delaying the cluster's own steps, which must not depend on it. A step that serves several entries has its
-	// own name here.
-	Application string
-	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
-	Reset bool
-	// WithData, with Reset, also deletes etcd data that was not released, and resets the host whatever was observed on
-	// it. Only "kubewright reset" sets it.
-	WithData bool
-	// Incomplete marks a placeholder for steps of its host that could not be computed. Resources that no step mentions
-	// are then not known to be orphaned, so the host gets no cleanup.
-	Incomplete bool
-	// Unavailable marks a step whose resources could not be computed, for a reason that a blocking finding reports.
-	// The step fails although it has no changes.
-	Unavailable bool
+	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
+	// node is uncordoned.
+	Until StepID
+	// Stops and Restarts list the services on the step's own host that the step interrupts, each identified by its
+	// goal. The step waits for those in Restarts to become healthy again. Wire replaces both with Step.Inherited.
+	Stops, Restarts []Goal
+	// Outages lists the service replicas, such as etcd members, that the step stops if it is disruptive.
+	Outages []Outage
+	// Leads marks a step that restarts the leader of a replicated service, whose host is therefore disrupted last.
+	Leads bool
 }
 
-// Reboot describes how a step waits for its host to reboot.
-type Reboot struct {
-	// Booted passes once the host has booted again. It returns an error if no reboot is under way.
-	Booted resource.Probe
-	// Timeout limits the wait for Booted.
+// Health states what must work before a step is done. Otherwise the step fails, and its dependents do not run.
+type Health struct {
+	// Ensures and Restores list the probes that must pass once the resources are applied. Only those in Ensures are
+	// also checked during planning.
+	Ensures, Restores []resource.Probe
+	// Timeout, if not zero, replaces the runner's time limits for the probes and for retries.
 	Timeout time.Duration
+	// HealthyFor is the minimum time for which the probes must keep passing. It is meant for changes that other
+	// components react to with a delay.
+	HealthyFor time.Duration
+	// Steady, if true, makes the next steps on the same host wait until this step's probes have kept passing for a
+	// while. By default they start as soon as the probes pass.
+	Steady bool
 }
 
 // Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.
 func (s Step) Member() string { return cmp.Or(s.About, s.Host) }
+
+// Groups returns the step's own and inherited disruption groups, starting with Group, which may be empty.
+func (s Step) Groups() []string {
+	return slices.Concat([]string{s.Group}, s.OtherGroups, s.Inherited.Groups)
+}
+
+// AllOutages returns the step's own and inherited outages.
+func (s Step) AllOutages() []Outage { return slices.Concat(s.Outages, s.Inherited.Outages) }
+
+// Probes returns the step's own and inherited probes.
+func (s Step) Probes() []resource.Probe {
+	return slices.Concat(s.Ensures, s.Restores, s.Inherited.Probes)
+}
 
 // Condition is a prerequisite of a step. It is met while enough of the listed steps are done and healthy, and fails
 // when too few of them can still succeed.

@@ -39,7 +39,8 @@ func TestEscalations(t *testing.T) {
 				restarted, start := map[string]int{}, time.Now()
 				l := lab{groups: []plan.Group{{Name: "g", Members: hosts, AtOnce: 1}}}
 				for _, h := range hosts {
-					l.step(plan.Step{StepID: id(h, "a"), Group: "g", Ensures: []resource.Probe{probe}}, change)
+					l.step(plan.Step{StepID: id(h, "a"), Disruption: plan.Disruption{Group: "g"},
+						Health: plan.Health{Ensures: []resource.Probe{probe}}}, change)
 				}
 				l.apply = func(_ context.Context, s plan.StepID) error {
 					time.Sleep(70 * time.Second)
@@ -76,8 +77,9 @@ func TestEscalationObeysOutages(t *testing.T) {
 			return plan.Instance{Name: host, Host: host, Probe: systemd.HTTPAnswers{Name: "etcd"}}
 		}
 		var l lab
-		l.step(plan.Step{StepID: id("m1", "a"), Ensures: []resource.Probe{probe}, Outages: []plan.Outage{{
-			Service: "etcd", Instance: member("m1"), Others: []plan.Instance{member("m2")}, Needed: 1}}},
+		l.step(plan.Step{StepID: id("m1", "a"), Health: plan.Health{Ensures: []resource.Probe{probe}},
+			Disruption: plan.Disruption{Outages: []plan.Outage{{
+				Service: "etcd", Instance: member("m1"), Others: []plan.Instance{member("m2")}, Needed: 1}}}},
 			plan.StepChange{Unhealthy: []plan.Remark{{Resource: probe.ID(), Text: "hangs"}},
 				Escalations: []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}})
 		l.check = func(s plan.StepID) (map[string]string, error) {

@@ -23,11 +23,11 @@ const (
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
 // healthy before the step disrupted it, the probes must keep passing for a while.
 func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
-	probes := slices.Concat(n.Ensures, n.Restores)
+	probes := n.Probes()
 	if len(probes) == 0 {
 		return nil
 	}
-	lasting, within := n.HealthyFor, n.limit(e.o.HealthyWithin)
+	lasting, within := n.HealthyFor, cmp.Or(n.Timeout, e.o.HealthyWithin)
 	if n.disrupts {
 		lasting = max(lasting, e.o.HealthyFor)
 	}
@@ -92,18 +92,6 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 				advice)
 		}
 	}
-}
-
-// limit returns the time limit for a step's probes or retries. An application has the timeout of its probes, which the
-// user sets and which may be shorter than the standard limit.
-func (n *node) limit(standard time.Duration) time.Duration {
-	var timeout time.Duration
-	for _, p := range n.Ensures {
-		if slow, ok := p.(resource.Slow); ok && n.Application != "" {
-			timeout = max(timeout, slow.Takes())
-		}
-	}
-	return cmp.Or(timeout, standard)
 }
 
 // adviceFor returns the advice for the first failing probe that apply cannot repair, as a suffix for an error message.

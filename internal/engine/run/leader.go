@@ -19,6 +19,8 @@ type turn struct{ group, step string }
 
 func (n *node) turn() turn { return turn{n.Group, n.trial()} }
 
+func (n *node) leads() bool { return n.Leads || n.Inherited.Leads }
+
 func newLeader(nodes []*node) leader {
 	l := leader{peers: map[turn][]*node{}, first: map[turn]string{}}
 	for _, n := range nodes {
@@ -26,7 +28,7 @@ func newLeader(nodes []*node) leader {
 			continue
 		}
 		l.peers[n.turn()] = append(l.peers[n.turn()], n)
-		if n.Leads {
+		if n.leads() {
 			l.host = n.Member()
 		}
 	}
@@ -47,7 +49,7 @@ func (l *leader) begin(n *node) {
 	if l.first[n.turn()] == "" {
 		l.first[n.turn()] = n.Member()
 	}
-	if n.Leads && n.Member() == l.host {
+	if n.leads() && n.Member() == l.host {
 		l.host = l.first[n.turn()]
 	}
 }

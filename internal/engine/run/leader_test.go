@@ -31,12 +31,14 @@ func TestLeaderGoesLast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "planes", Members: planes, AtOnce: 1, MinHealthy: 2}}}
 			for _, h := range planes {
-				l.step(plan.Step{StepID: id(h, "etcd"), Group: "planes", Leads: h == leads}, disrupts)
-				drain := plan.Step{StepID: id("cp1", "drain "+h), Group: "planes", About: h, Until: id(h, "kubelet"),
-					Requires: after(id("cp1", "etcd"), id("cp2", "etcd"), id("cp3", "etcd"))}
+				l.step(plan.Step{StepID: id(h, "etcd"),
+					Disruption: plan.Disruption{Group: "planes", Leads: h == leads}}, disrupts)
+				drain := plan.Step{StepID: id("cp1", "drain "+h),
+					Disruption: plan.Disruption{Group: "planes", About: h, Until: id(h, "kubelet")},
+					Order:      plan.Order{Requires: after(id("cp1", "etcd"), id("cp2", "etcd"), id("cp3", "etcd"))}}
 				l.step(drain, disrupts)
-				l.step(plan.Step{StepID: drain.Until, Group: "planes", Leads: h == leads,
-					Requires: after(drain.StepID)}, disrupts)
+				l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{Group: "planes", Leads: h == leads},
+					Order: plan.Order{Requires: after(drain.StepID)}}, disrupts)
 			}
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 9 {
 				t.Fatal(err, r)
@@ -58,8 +60,10 @@ func TestLeaderHoldsUpNothing(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1, MinHealthy: 1}}}
-			l.step(plan.Step{StepID: id("cp1", "etcd"), Group: "planes", Leads: true}, c.leader)
-			l.step(plan.Step{StepID: id("cp2", "etcd"), Group: "planes", Requires: c.other}, disrupts)
+			l.step(plan.Step{StepID: id("cp1", "etcd"),
+				Disruption: plan.Disruption{Group: "planes", Leads: true}}, c.leader)
+			l.step(plan.Step{StepID: id("cp2", "etcd"), Disruption: plan.Disruption{Group: "planes"},
+				Order: plan.Order{Requires: c.other}}, disrupts)
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 || l.order("etcd") != "cp1 cp2" {
 				t.Errorf("%s: %q, %v, %v", name, l.order("etcd"), r, err)
 			}

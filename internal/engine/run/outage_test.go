@@ -28,8 +28,8 @@ func (l *lab) replicas(n int, change plan.StepChange) {
 				o.Others = append(o.Others, instance)
 			}
 		}
-		l.step(plan.Step{StepID: id(o.Instance.Host, "etcd"), Outages: []plan.Outage{o},
-			Ensures: []resource.Probe{probe}}, change)
+		l.step(plan.Step{StepID: id(o.Instance.Host, "etcd"), Disruption: plan.Disruption{Outages: []plan.Outage{o}},
+			Health: plan.Health{Ensures: []resource.Probe{probe}}}, change)
 	}
 }
 

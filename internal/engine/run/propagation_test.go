@@ -34,7 +34,7 @@ func TestFailurePropagates(t *testing.T) {
 		"a new file":                {change: adds, runs: true},
 		"a restart of what is down": {change: repairs, runs: true},
 		"a restart":                 {change: disrupts},
-		"a step of a leaving host":  {step: plan.Step{Leaves: "m3"}, change: adds},
+		"a step of a leaving host":  {step: plan.Step{Disruption: plan.Disruption{Leaves: "m3"}}, change: adds},
 		"a cleanup": {change: plan.StepChange{
 			Changes: []plan.ResourceChange{{Resource: file, Action: plan.Remove}}}},
 		"a destructive change that stops nothing": {step: plan.Step{Resources: []resource.Resource{removal}},
@@ -44,8 +44,10 @@ func TestFailurePropagates(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := lab{apply: failing(id("m1", "first"))}
 				l.step(plan.Step{StepID: id("m1", "first")}, adds)
-				l.steps = append(l.steps, plan.Step{StepID: id("m2", "no-op"), Requires: after(id("m1", "first"))})
-				l.step(plan.Step{StepID: id("m2", "harmless"), Requires: after(id("m2", "no-op"))}, adds)
+				l.steps = append(l.steps, plan.Step{StepID: id("m2", "no-op"),
+					Order: plan.Order{Requires: after(id("m1", "first"))}})
+				l.step(plan.Step{StepID: id("m2", "harmless"),
+					Order: plan.Order{Requires: after(id("m2", "no-op"))}}, adds)
 				c.step.StepID, c.step.Requires = id("m2", "last"), after(id("m2", "harmless"))
 				l.step(c.step, c.change)
 				r, err := l.run(t, t.Context())
@@ -71,10 +73,11 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 			for _, host := range []string{"m1", "m2", "m3"} {
 				firsts, members = append(firsts, id(host, "first")), append(members, id(host, "member"))
 				l.step(plan.Step{StepID: id(host, "first")}, adds)
-				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"), Requires: after(id(host, "first"))})
+				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"),
+					Order: plan.Order{Requires: after(id(host, "first"))}})
 			}
 			quorum := []plan.Condition{{Of: members, AtLeast: 2}}
-			l.step(plan.Step{StepID: id("m4", "restart"), Requires: quorum}, disrupts)
+			l.step(plan.Step{StepID: id("m4", "restart"), Order: plan.Order{Requires: quorum}}, disrupts)
 			l.apply = failing(firsts[:failed]...)
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Skipped) != skipped {
 				t.Errorf("%d of 3 fail: %+v, %v", failed, r, err)
@@ -89,9 +92,10 @@ func TestCycleAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{apply: failing(id("m1", "a"))}
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
-		l.step(plan.Step{StepID: id("m2", "a"), Requires: after(id("m3", "b"))}, adds)
+		l.step(plan.Step{StepID: id("m2", "a"), Order: plan.Order{Requires: after(id("m3", "b"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "b"),
-			Requires: []plan.Condition{{Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}, adds)
+			Order: plan.Order{
+				Requires: []plan.Condition{{Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
@@ -106,10 +110,11 @@ func TestStallKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
 		l.members(1, plan.Group{AtOnce: 1, MinHealthy: 1}, func(int) plan.StepChange { return disrupts })
-		l.steps = append(l.steps, plan.Step{StepID: id("m2", "no-op"), Requires: after(id("m1", "restart"))},
-			plan.Step{StepID: id("m2", "later no-op"), Requires: after(id("m2", "first"))})
-		l.step(plan.Step{StepID: id("m2", "first"), Requires: after(id("m2", "no-op"))}, adds)
-		l.step(plan.Step{StepID: id("m2", "second"), Requires: after(id("m2", "later no-op"))}, adds)
+		l.steps = append(l.steps, plan.Step{StepID: id("m2", "no-op"),
+			Order: plan.Order{Requires: after(id("m1", "restart"))}},
+			plan.Step{StepID: id("m2", "later no-op"), Order: plan.Order{Requires: after(id("m2", "first"))}})
+		l.step(plan.Step{StepID: id("m2", "first"), Order: plan.Order{Requires: after(id("m2", "no-op"))}}, adds)
+		l.step(plan.Step{StepID: id("m2", "second"), Order: plan.Order{Requires: after(id("m2", "later no-op"))}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 || l.at("begin m2 second") != 1 {
 			t.Errorf("%+v, %v: %q", r, err, l.log)
 		}
@@ -122,7 +127,8 @@ func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 		var l lab
 		l.members(3, plan.Group{AtOnce: 1, MinHealthy: 2}, func(int) plan.StepChange { return disrupts })
 		for _, host := range []string{"m1", "m2", "m3"} {
-			l.step(plan.Step{StepID: id(host, "scheduler"), Group: "members", Requires: after(id(host, "restart"))},
+			l.step(plan.Step{StepID: id(host, "scheduler"), Disruption: plan.Disruption{Group: "members"},
+				Order: plan.Order{Requires: after(id(host, "restart"))}},
 				repairs)
 		}
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 6 {
@@ -138,8 +144,8 @@ func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 func TestUnavailableStepFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.steps = append(l.steps, plan.Step{StepID: id("m1", "images"), Unavailable: true})
-		l.step(plan.Step{StepID: id("m2", "drain"), Requires: after(id("m1", "images"))}, disrupts)
+		l.steps = append(l.steps, plan.Step{StepID: id("m1", "images"), Action: plan.Unavailable{}})
+		l.step(plan.Step{StepID: id("m2", "drain"), Order: plan.Order{Requires: after(id("m1", "images"))}}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "other")}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || l.at("end m2 drain") >= 0 || l.at("end m3 other") < 0 {
 			t.Errorf("%+v, %v: %q", r, err, l.log)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -18,23 +19,23 @@ const bootPause = time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
-func (e *execution) reboot(ctx context.Context, h Host, n *node) (Host, error) {
+func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) (Host, error) {
 	err := h.Apply(ctx, *n.Step, e.progress(n))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
 		return nil, err
 	}
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
-		Message: fmt.Sprintf("the host is rebooting (time limit %s)", n.Reboot.Timeout)})
-	for deadline := time.Now().Add(n.Reboot.Timeout); e.pause(ctx, bootPause); {
-		h, why, err := e.checkBooted(n)
+		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
+	for deadline := time.Now().Add(r.Timeout); e.pause(ctx, bootPause); {
+		h, why, err := e.checkBooted(n, r)
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
 		case err != nil || why == "":
 			return h, err
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %s", n.Reboot.Timeout, why)
+			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %s", r.Timeout, why)
 		}
 	}
 	return nil, errInterrupted
@@ -42,7 +43,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node) (Host, error) {
 
 // checkBooted returns the host of a step, or the reason why it is not back yet. An error means that waiting will not
 // help.
-func (e *execution) checkBooted(n *node) (h Host, why string, err error) {
+func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why string, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
 	if _, busy := errors.AsType[*BusyError](err); busy || superseded {
@@ -51,11 +52,11 @@ func (e *execution) checkBooted(n *node) (h Host, why string, err error) {
 	if err != nil {
 		return nil, err.Error(), nil
 	}
-	unhealthy, err := h.Check(e.connecting, []resource.Probe{n.Reboot.Booted})
+	unhealthy, err := h.Check(e.connecting, []resource.Probe{r.Booted})
 	if err != nil && unhealthy == nil { // the call failed, not the probe
 		return nil, err.Error(), nil
 	}
-	return h, unhealthy[n.Reboot.Booted.ID().String()], err
+	return h, unhealthy[r.Booted.ID().String()], err
 }
 
 // showOutput emits a note for each line of a command's output.

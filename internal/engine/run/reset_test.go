@@ -15,11 +15,11 @@ func TestEndedConditionOrdersWithoutPropagatingFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{missing: map[string]string{"m4": "no route to host"}}
 		l.step(plan.Step{StepID: id("m1", "fails")}, adds)
-		l.step(plan.Step{StepID: id("m2", "skipped"), Requires: after(id("m1", "fails"))}, adds)
+		l.step(plan.Step{StepID: id("m2", "skipped"), Order: plan.Order{Requires: after(id("m1", "fails"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "slow")}, adds)
 		l.step(plan.Step{StepID: id("m4", "unreachable")}, adds)
-		l.step(plan.Step{StepID: id("m5", "last"), Requires: []plan.Condition{{Ended: true,
-			Of: []plan.StepID{id("m1", "fails"), id("m2", "skipped"), id("m3", "slow"), id("m4", "unreachable")}}}},
+		l.step(plan.Step{StepID: id("m5", "last"), Order: plan.Order{Requires: []plan.Condition{{Ended: true,
+			Of: []plan.StepID{id("m1", "fails"), id("m2", "skipped"), id("m3", "slow"), id("m4", "unreachable")}}}}},
 			disrupts)
 		l.apply = func(_ context.Context, step plan.StepID) error {
 			switch step.Name {
@@ -41,7 +41,7 @@ func TestOnlyResetWithDataDeletesData(t *testing.T) {
 	for withData, want := range map[bool]string{false: "0 reset m1 ", true: "0 reset with data m1 "} {
 		synctest.Test(t, func(t *testing.T) {
 			var l lab
-			l.step(plan.Step{StepID: id("m1", "reset"), Reset: true, WithData: withData},
+			l.step(plan.Step{StepID: id("m1", "reset"), Action: plan.Reset{WithData: withData}},
 				plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Remove}}})
 			if _, err := l.run(t, t.Context()); err != nil {
 				t.Fatal(err)

@@ -112,7 +112,7 @@ type node struct {
 	// that failure.
 	taint *becauseError
 	// until is the step that ends the disruption which this step starts (Step.Until). The field affects lists that step
-	// and the steps whose services this step interrupts (Step.Affects).
+	// and the steps whose services this step interrupts (Step.Inherited).
 	until   *node
 	affects []*node
 	// uncordons reports whether the step ends the disruption that a drain started.
@@ -239,7 +239,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
 			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
-		case s.Unavailable, blocked[s.Host] != "" && c != nil && c.Work():
+		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.Work():
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:
@@ -284,12 +284,12 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		}
 	}
 	for _, n := range e.order {
-		for _, name := range append([]string{n.Group}, n.OtherGroups...) {
+		for _, name := range n.Groups() {
 			if g := e.groups[name]; g != nil {
 				n.groups = append(n.groups, g)
 			}
 		}
-		for _, id := range append([]plan.StepID{n.Until}, n.Affects...) {
+		for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
 			if other := e.nodes[id]; other != nil {
 				n.affects = append(n.affects, other)
 			}

@@ -250,11 +250,14 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
 		l.step(plan.Step{StepID: id("m3", "any"),
-			Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}},
+			Order: plan.Order{
+				Requires: []plan.Condition{{Name: "one",
+					Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}},
 			adds)
-		l.step(plan.Step{StepID: id("m4", "all"), Requires: after(id("m1", "a"), id("m2", "a"))}, adds)
+		l.step(plan.Step{StepID: id("m4", "all"),
+			Order: plan.Order{Requires: after(id("m1", "a"), id("m2", "a"))}}, adds)
 		l.steps = append(l.steps, plan.Step{StepID: id("m5", "done")}) // a no-op step counts as done
-		l.step(plan.Step{StepID: id("m5", "b"), Requires: after(id("m5", "done"))}, adds)
+		l.step(plan.Step{StepID: id("m5", "b"), Order: plan.Order{Requires: after(id("m5", "done"))}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5}[s.Host] * time.Second)
 			return nil
@@ -279,9 +282,10 @@ func TestOrderHoldsByWhatIsThere(t *testing.T) {
 		for _, host := range []string{"m1", "m2"} {
 			l.step(plan.Step{StepID: id(host, "first")}, adds)
 			l.steps = append(l.steps,
-				plan.Step{StepID: id(host, "there"), Requires: after(id(host, "first"))},
-				plan.Step{StepID: id(host, "there, too"), Requires: after(id(host, "there"))})
-			l.step(plan.Step{StepID: id(host, "last"), Requires: after(id(host, "there, too"))}, adds)
+				plan.Step{StepID: id(host, "there"), Order: plan.Order{Requires: after(id(host, "first"))}},
+				plan.Step{StepID: id(host, "there, too"), Order: plan.Order{Requires: after(id(host, "there"))}})
+			l.step(plan.Step{StepID: id(host, "last"),
+				Order: plan.Order{Requires: after(id(host, "there, too"))}}, adds)
 		}
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(2 * time.Second)
@@ -310,12 +314,16 @@ func TestSkipped(t *testing.T) {
 		broken := id("m1", "broken")
 		l.step(plan.Step{StepID: broken}, adds)
 		l.step(plan.Step{StepID: id("m2", "fine")}, adds)
-		l.step(plan.Step{StepID: id("m1", "next"), Requires: after(broken)}, adds)
-		l.step(plan.Step{StepID: id("m1", "last"), Requires: after(id("m1", "next"))}, adds)
+		l.step(plan.Step{StepID: id("m1", "next"), Order: plan.Order{Requires: after(broken)}}, adds)
+		l.step(plan.Step{StepID: id("m1", "last"), Order: plan.Order{Requires: after(id("m1", "next"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "any"),
-			Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 1}}}, adds)
+			Order: plan.Order{
+				Requires: []plan.Condition{{Name: "one",
+					Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 1}}}}, adds)
 		l.step(plan.Step{StepID: id("m2", "both"),
-			Requires: []plan.Condition{{Name: "two", Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 2}}}, adds)
+			Order: plan.Order{
+				Requires: []plan.Condition{{Name: "two",
+					Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 2}}}}, adds)
 		cause := resource.BlockedError{Reason: "the disk is full"}
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s == broken {
@@ -350,8 +358,8 @@ func TestNotBegun(t *testing.T) {
 		l.steps = append(l.steps, plan.Step{StepID: id("m1", "a")})
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
 		l.step(plan.Step{StepID: id("m3", "a")}, adds)
-		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m1", "a"))}, adds)
-		l.step(plan.Step{StepID: id("m3", "c"), Requires: after(id("m2", "a"))}, adds)
+		l.step(plan.Step{StepID: id("m3", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
+		l.step(plan.Step{StepID: id("m3", "c"), Order: plan.Order{Requires: after(id("m2", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "unknown")}, plan.StepChange{Changes: adds.Changes,
 			Unknown: []plan.Remark{{Resource: file, Text: "input/output error"}}})
 		l.step(plan.Step{StepID: id("m3", "blocked")}, plan.StepChange{Changes: adds.Changes,
@@ -380,9 +388,10 @@ func TestHostGivenUp(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 3}}
 		l.step(plan.Step{StepID: id("m1", "etcd")}, adds)
 		l.step(plan.Step{StepID: id("m2", "other")}, adds)
-		l.step(plan.Step{StepID: id("m2", "begun"), About: "m1"}, adds)
-		l.step(plan.Step{StepID: id("m2", "waits"), About: "m1", Requires: after(id("m2", "other"))}, adds)
-		l.step(plan.Step{StepID: id("m2", "builds on it"), Requires: after(id("m2", "begun"))}, adds)
+		l.step(plan.Step{StepID: id("m2", "begun"), Disruption: plan.Disruption{About: "m1"}}, adds)
+		l.step(plan.Step{StepID: id("m2", "waits"), Disruption: plan.Disruption{About: "m1"},
+			Order: plan.Order{Requires: after(id("m2", "other"))}}, adds)
+		l.step(plan.Step{StepID: id("m2", "builds on it"), Order: plan.Order{Requires: after(id("m2", "begun"))}}, adds)
 		l.apply = func(ctx context.Context, s plan.StepID) error {
 			switch s.Name {
 			case "etcd":
@@ -445,7 +454,7 @@ func TestLocksLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 1}}
 		l.step(plan.Step{StepID: id("m1", "etcd")}, adds)
-		l.step(plan.Step{StepID: id("m2", "node m1"), About: "m1"}, adds)
+		l.step(plan.Step{StepID: id("m2", "node m1"), Disruption: plan.Disruption{About: "m1"}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s.Host == "m1" {
 				return &agent.LostError{Host: "the run", Err: errors.New("its locks are gone")}
@@ -465,9 +474,10 @@ func TestHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
 		l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disrupts })
-		l.step(plan.Step{StepID: id("m2", "next"), Requires: after(id("m2", "restart"))}, adds)
-		l.steps = append(l.steps, plan.Step{StepID: id("m2", "there"), Requires: after(id("m2", "restart"))})
-		l.step(plan.Step{StepID: id("m3", "other"), Requires: after(id("m2", "there"))}, adds)
+		l.step(plan.Step{StepID: id("m2", "next"), Order: plan.Order{Requires: after(id("m2", "restart"))}}, adds)
+		l.steps = append(l.steps, plan.Step{StepID: id("m2", "there"),
+			Order: plan.Order{Requires: after(id("m2", "restart"))}})
+		l.step(plan.Step{StepID: id("m3", "other"), Order: plan.Order{Requires: after(id("m2", "there"))}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s.Host == "m3" {
 				return nil
@@ -500,8 +510,8 @@ func (l *lab) members(n int, g plan.Group, change func(i int) plan.StepChange) {
 	for i := range n {
 		h := fmt.Sprintf("m%d", i+1)
 		g.Members = append(g.Members, h)
-		l.step(plan.Step{StepID: id(h, "restart"), Group: g.Name,
-			Ensures: []resource.Probe{systemd.UnitActive{Name: "restart"}}}, change(i))
+		l.step(plan.Step{StepID: id(h, "restart"), Disruption: plan.Disruption{Group: g.Name},
+			Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "restart"}}}}, change(i))
 	}
 	l.groups = append(l.groups, g)
 }
@@ -592,8 +602,9 @@ func TestGroups(t *testing.T) {
 func TestHealthyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.step(plan.Step{StepID: id("m1", "a"), HealthyFor: time.Minute,
-			Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}, adds)
+		l.step(plan.Step{StepID: id("m1", "a"),
+			Health: plan.Health{HealthyFor: time.Minute,
+				Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || time.Since(l.start) < time.Minute {
 			t.Errorf("after %s: %+v, %v", time.Since(l.start), r, err)
 		}
@@ -648,9 +659,10 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 		}
 		healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
 		for _, host := range []string{"m1", "m2"} {
-			l.step(plan.Step{StepID: id(host, "etcd"), Group: "members", Ensures: healthy}, disrupts)
-			l.step(plan.Step{StepID: id(host, "kubelet"), Group: "members", Ensures: healthy,
-				Requires: after(id(host, "etcd"))}, disrupts)
+			l.step(plan.Step{StepID: id(host, "etcd"), Disruption: plan.Disruption{Group: "members"},
+				Health: plan.Health{Ensures: healthy}}, disrupts)
+			l.step(plan.Step{StepID: id(host, "kubelet"), Disruption: plan.Disruption{Group: "members"},
+				Health: plan.Health{Ensures: healthy}, Order: plan.Order{Requires: after(id(host, "etcd"))}}, disrupts)
 		}
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 4 {
@@ -681,10 +693,12 @@ func TestNoLongerHealthy(t *testing.T) {
 					groups:  []plan.Group{{Name: "members", Members: []string{"m1"}, AtOnce: 1}},
 				}
 				healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
-				l.step(plan.Step{StepID: id("m1", "etcd"), Group: "members", Ensures: healthy, Steady: c.steady},
+				l.step(plan.Step{StepID: id("m1", "etcd"), Disruption: plan.Disruption{Group: "members"},
+					Health: plan.Health{Ensures: healthy, Steady: c.steady}},
 					disrupts)
 				l.step(plan.Step{StepID: id("m2", "images")}, adds)
-				l.step(plan.Step{StepID: id("m1", "kubelet"), Requires: after(id("m1", "etcd"), id("m2", "images"))},
+				l.step(plan.Step{StepID: id("m1", "kubelet"),
+					Order: plan.Order{Requires: after(id("m1", "etcd"), id("m2", "images"))}},
 					adds)
 				l.apply = func(_ context.Context, s plan.StepID) error {
 					if s.Host == "m2" {
@@ -723,7 +737,8 @@ func TestMostly(t *testing.T) {
 				all = append(all, id(fmt.Sprintf("w%d", i), "images"))
 				l.step(plan.Step{StepID: all[i]}, adds)
 			}
-			l.step(plan.Step{StepID: id("cp1", "kube-proxy"), Requires: []plan.Condition{{Of: all, Mostly: true}}},
+			l.step(plan.Step{StepID: id("cp1", "kube-proxy"),
+				Order: plan.Order{Requires: []plan.Condition{{Of: all, Mostly: true}}}},
 				adds)
 			l.apply = func(_ context.Context, s plan.StepID) error {
 				time.Sleep(7 * time.Second)
@@ -815,8 +830,9 @@ func TestBrokenElsewhere(t *testing.T) {
 						if h == "w1" {
 							change = plan.StepChange{Unhealthy: repairs.Unhealthy}
 						}
-						l.step(plan.Step{StepID: id(h, "kubelet"), Group: g.Name,
-							Ensures: []resource.Probe{systemd.UnitActive{Name: "kubelet"}}}, change)
+						l.step(plan.Step{StepID: id(h, "kubelet"), Disruption: plan.Disruption{Group: g.Name},
+							Health: plan.Health{
+								Ensures: []resource.Probe{systemd.UnitActive{Name: "kubelet"}}}}, change)
 					}
 				}
 				if c.disrupted {
@@ -846,7 +862,8 @@ func TestFirstOfAllGroups(t *testing.T) {
 				g := plan.Group{Name: group, AtOnce: 1, StopAfter: 1}
 				for i := range 2 {
 					g.Members = append(g.Members, fmt.Sprintf("%s%d", group, i+1))
-					l.step(plan.Step{StepID: id(g.Members[i], "kubelet"), Group: group}, disrupts)
+					l.step(plan.Step{StepID: id(g.Members[i], "kubelet"),
+						Disruption: plan.Disruption{Group: group}}, disrupts)
 				}
 				l.groups = append(l.groups, g)
 			}
@@ -879,10 +896,10 @@ func TestMemberWithTwoSteps(t *testing.T) {
 		var l lab
 		g := plan.Group{Name: "members", Members: []string{"m1", "m2"}, AtOnce: 1}
 		l.groups = []plan.Group{g}
-		l.step(plan.Step{StepID: id("m1", "long"), Group: g.Name}, disrupts)
-		l.step(plan.Step{StepID: id("m1", "short"), Group: g.Name}, adds)
-		l.step(plan.Step{StepID: id("m1", "other"), Group: g.Name}, disrupts)
-		l.step(plan.Step{StepID: id("m2", "long"), Group: g.Name}, disrupts)
+		l.step(plan.Step{StepID: id("m1", "long"), Disruption: plan.Disruption{Group: g.Name}}, disrupts)
+		l.step(plan.Step{StepID: id("m1", "short"), Disruption: plan.Disruption{Group: g.Name}}, adds)
+		l.step(plan.Step{StepID: id("m1", "other"), Disruption: plan.Disruption{Group: g.Name}}, disrupts)
+		l.step(plan.Step{StepID: id("m2", "long"), Disruption: plan.Disruption{Group: g.Name}}, disrupts)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"long": 5, "short": 1, "other": 7}[s.Name] * time.Second)
 			return nil
@@ -992,9 +1009,10 @@ func TestEnsures(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var l lab
 				// The step has no changes, so it only waits.
-				l.step(plan.Step{StepID: id("m1", "a"), Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}},
+				l.step(plan.Step{StepID: id("m1", "a"),
+					Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}},
 					plan.StepChange{Unhealthy: []plan.Remark{{Text: "it is unhealthy"}}})
-				l.step(plan.Step{StepID: id("m1", "next"), Requires: after(id("m1", "a"))}, adds)
+				l.step(plan.Step{StepID: id("m1", "next"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
 					if c.err == nil && time.Since(l.start) < c.healthy {
 						return map[string]string{"unit-active a": "cannot bind"}, nil
@@ -1030,9 +1048,10 @@ func TestInterrupt(t *testing.T) {
 		interrupt := make(chan struct{})
 		l := lab{options: run.Options{Interrupt: interrupt}}
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
-		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
+		l.step(plan.Step{StepID: id("m1", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "busy")}, adds)
-		l.step(plan.Step{StepID: id("m3", "unwell"), Ensures: []resource.Probe{systemd.UnitActive{Name: "unwell"}}},
+		l.step(plan.Step{StepID: id("m3", "unwell"),
+			Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "unwell"}}}},
 			adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			switch s.Name {
@@ -1117,7 +1136,7 @@ func TestCure(t *testing.T) {
 				begins, start := 0, time.Now()
 				l := lab{apply: func(context.Context, plan.StepID) error { begins++; return nil }}
 				l.step(plan.Step{StepID: id("m1", "a"),
-					Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}}}, adds)
+					Health: plan.Health{Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}}}}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
 					if time.Since(start) >= c.healthyAt || c.cured && begins == 2 {
 						return nil, nil
@@ -1145,7 +1164,8 @@ func TestCure(t *testing.T) {
 func TestHangingCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.step(plan.Step{StepID: id("m1", "a"), Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}, adds)
+		l.step(plan.Step{StepID: id("m1", "a"),
+			Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}}, adds)
 		l.check = func(plan.StepID) (map[string]string, error) {
 			time.Sleep(3*time.Minute + time.Second)
 			return nil, context.DeadlineExceeded

@@ -93,8 +93,8 @@ func (e *execution) drainRefusal(drain *node) string {
 func (e *execution) refusalBy(g *group, n *node) string {
 	host := n.Member()
 	switch {
-	case g.holdsSlot(host) && len(n.Restores) > 0: // another host may have been lost during the drain
-		return g.tooFew(host)
+	case g.holdsSlot(host) && len(n.Restores)+len(n.Inherited.Probes) > 0:
+		return g.tooFew(host) // another host may have been lost during the drain
 	case g.holdsSlot(host), n.repairs():
 		return ""
 	}

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ func (e *execution) step(ctx context.Context, n *node) error {
 			if transient.IsZero() {
 				transient, pause = time.Now(), shortestRetry
 			}
-			if time.Since(transient) >= n.limit(e.o.TransientFor) {
+			if time.Since(transient) >= cmp.Or(n.Timeout, e.o.TransientFor) {
 				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
 			}
 		} else {
@@ -100,30 +101,26 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 	}
 	progress := e.progress(n)
 	var removals []resource.ID
-	changes := false
 	for _, c := range n.change.Changes {
-		changes = true
 		if c.Action == plan.Remove {
 			removals = append(removals, c.Resource)
 		}
 	}
-	switch {
-	case n.Reset && n.WithData:
+	switch reboot, reboots := n.Action.(plan.Reboot); {
+	case n.Action == plan.Reset{WithData: true}:
 		return h.ResetWithData(ctx, progress)
-	case n.Reset:
+	case n.Action == plan.Reset{}:
 		return h.Reset(ctx, progress)
 	case len(removals) > 0:
-		if err := h.Remove(ctx, removals, progress); err != nil {
-			return err
-		}
-	case changes && n.Reboot != nil:
-		if h, err = e.reboot(ctx, h, n); err != nil {
-			return err
-		}
-	case changes:
-		if err := h.Apply(ctx, n.change.Planned(), progress); err != nil {
-			return err
-		}
+		err = h.Remove(ctx, removals, progress)
+	case len(n.change.Changes) == 0:
+	case reboots:
+		h, err = e.reboot(ctx, h, n, reboot)
+	default:
+		err = h.Apply(ctx, n.change.Planned(), progress)
+	}
+	if err != nil {
+		return err
 	}
 	return e.waitHealthy(ctx, h, n)
 }
@@ -138,7 +135,7 @@ func (e *execution) progress(n *node) func(agent.Progress) {
 			begun[p.Resource] = time.Now()
 			v.Kind = event.ResourceStarted
 		case agent.At:
-			if n.ShowsOutput {
+			if n.Action == (plan.Command{}) {
 				e.showOutput(n, p.Message)
 				return
 			}

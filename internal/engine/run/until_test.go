@@ -23,14 +23,17 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "workers", Members: []string{"w1", "w2", "w3"}, AtOnce: 1,
 				StopAfter: 1}}}
 			for _, w := range []string{"w1", "w2", "w3"} {
-				drain := plan.Step{StepID: id("cp", "drain "+w), Group: "workers", About: w, Until: id("cp", "node "+w)}
+				drain := plan.Step{StepID: id("cp", "drain "+w),
+					Disruption: plan.Disruption{Group: "workers", About: w, Until: id("cp", "node "+w)}}
 				if strings.Contains(before, w) {
 					l.steps = append(l.steps, drain)
 				} else {
 					l.step(drain, disrupts)
 				}
-				l.step(plan.Step{StepID: id(w, "kubelet"), Group: "workers", Requires: after(drain.StepID)}, disrupts)
-				l.step(plan.Step{StepID: drain.Until, About: w, Requires: after(id(w, "kubelet"))}, adds)
+				l.step(plan.Step{StepID: id(w, "kubelet"), Disruption: plan.Disruption{Group: "workers"},
+					Order: plan.Order{Requires: after(drain.StepID)}}, disrupts)
+				l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: w},
+					Order: plan.Order{Requires: after(id(w, "kubelet"))}}, adds)
 			}
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
 				t.Fatal(err, r)
@@ -53,10 +56,12 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}
-		l.step(plan.Step{StepID: id("cp2", "etcd"), Group: "planes"}, disrupts)
-		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"), Group: "planes",
-			Requires: after(id("cp2", "etcd")), Until: id("cp1", "node")})
-		l.step(plan.Step{StepID: id("cp1", "node"), Requires: after(id("cp1", "drain cp1"), id("cp2", "etcd"))}, adds)
+		l.step(plan.Step{StepID: id("cp2", "etcd"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
+		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"),
+			Disruption: plan.Disruption{Group: "planes", Until: id("cp1", "node")},
+			Order:      plan.Order{Requires: after(id("cp2", "etcd"))}})
+		l.step(plan.Step{StepID: id("cp1", "node"),
+			Order: plan.Order{Requires: after(id("cp1", "drain cp1"), id("cp2", "etcd"))}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 {
 			t.Error(err, r)
 		}
@@ -67,7 +72,8 @@ func TestEachGroupHasToAdmitAStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{groups: []plan.Group{{Name: "hosts", Members: []string{"e1", "e2"}, AtOnce: 1},
 			{Name: "members", Members: []string{"e1", "e2"}, AtOnce: 1, MinHealthy: 2}}}
-		l.step(plan.Step{StepID: id("e1", "kubelet"), Group: "hosts", OtherGroups: []string{"members"}}, disrupts)
+		l.step(plan.Step{StepID: id("e1", "kubelet"),
+			Disruption: plan.Disruption{Group: "hosts", OtherGroups: []string{"members"}}}, disrupts)
 		r, err := l.run(t, t.Context())
 		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "2 of the other members") {
 			t.Error(err, r)
@@ -86,17 +92,19 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 			}
 			return nil
 		}
-		l.step(plan.Step{StepID: id("cp3", "control plane"), Group: "planes"}, disrupts)
+		l.step(plan.Step{StepID: id("cp3", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
 		l.step(plan.Step{StepID: id("w1", "runtime")}, adds)
 		for _, h := range []string{"cp2", "cp3"} {
-			drain := plan.Step{StepID: id("cp1", "drain "+h), Group: "planes", About: h, Until: id("cp1", "node "+h),
-				Requires: after(id("w1", "runtime"))}
+			drain := plan.Step{StepID: id("cp1", "drain "+h),
+				Disruption: plan.Disruption{Group: "planes", About: h, Until: id("cp1", "node "+h)},
+				Order:      plan.Order{Requires: after(id("w1", "runtime"))}}
 			if h == "cp2" {
 				l.steps = append(l.steps, drain)
 			} else {
 				l.step(drain, disrupts)
 			}
-			l.step(plan.Step{StepID: drain.Until, About: h, Requires: after(drain.StepID)}, adds)
+			l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: h},
+				Order: plan.Order{Requires: after(drain.StepID)}}, adds)
 		}
 		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
 			t.Fatal(err, r)
@@ -112,15 +120,17 @@ func TestNoDrainForAStepThatCannotRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{apply: failing(id("cp2", "control plane")),
 			groups: []plan.Group{{Name: "planes", Members: []string{"cp2"}, AtOnce: 1, StopAfter: 1}}}
-		l.step(plan.Step{StepID: id("cp2", "control plane"), Group: "planes"}, disrupts)
-		l.step(plan.Step{StepID: id("e1", "etcd"), Requires: []plan.Condition{
-			{Of: []plan.StepID{id("cp2", "control plane")}, Ended: true}}}, adds)
-		drain := plan.Step{StepID: id("cp1", "drain cp2"), Group: "planes", About: "cp2", Until: id("cp1", "node cp2"),
-			Requires: after(id("e1", "etcd"))}
+		l.step(plan.Step{StepID: id("cp2", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
+		l.step(plan.Step{StepID: id("e1", "etcd"), Order: plan.Order{Requires: []plan.Condition{
+			{Of: []plan.StepID{id("cp2", "control plane")}, Ended: true}}}}, adds)
+		drain := plan.Step{StepID: id("cp1", "drain cp2"),
+			Disruption: plan.Disruption{Group: "planes", About: "cp2", Until: id("cp1", "node cp2")},
+			Order:      plan.Order{Requires: after(id("e1", "etcd"))}}
 		l.step(drain, disrupts)
-		l.step(plan.Step{StepID: id("cp2", "kubelet"), Group: "planes",
-			Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}, disrupts)
-		l.step(plan.Step{StepID: drain.Until, About: "cp2", Requires: after(id("cp2", "kubelet"))}, adds)
+		l.step(plan.Step{StepID: id("cp2", "kubelet"), Disruption: plan.Disruption{Group: "planes"},
+			Order: plan.Order{Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}}, disrupts)
+		l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: "cp2"},
+			Order: plan.Order{Requires: after(id("cp2", "kubelet"))}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil {
 			t.Fatal(err)

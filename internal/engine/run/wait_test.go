@@ -29,15 +29,16 @@ func TestWaits(t *testing.T) {
 		l.groups = append(l.groups, members)
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
 		// This step is not reported as waiting, because host m1 has a running step.
-		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
-		l.step(plan.Step{StepID: id("m2", "a"), Group: "members"}, disrupts)
-		l.step(plan.Step{StepID: id("m3", "a"), Group: "members"}, disrupts)
+		l.step(plan.Step{StepID: id("m1", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
+		l.step(plan.Step{StepID: id("m2", "a"), Disruption: plan.Disruption{Group: "members"}}, disrupts)
+		l.step(plan.Step{StepID: id("m3", "a"), Disruption: plan.Disruption{Group: "members"}}, disrupts)
 		// This step is not reported as waiting, because only a host's first remaining step is.
-		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m3", "a"))}, adds)
+		l.step(plan.Step{StepID: id("m3", "b"), Order: plan.Order{Requires: after(id("m3", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
 		l.step(plan.Step{StepID: id("m5", "a"),
-			Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1},
-				plan.After(id("m1", "b"), id("m2", "a"))}}, adds)
+			Order: plan.Order{
+				Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1},
+					plan.After(id("m1", "b"), id("m2", "a"))}}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5, "m3": 4, "m4": 8, "m5": 1}[s.Host] * time.Second)
 			return nil
@@ -71,7 +72,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 			}
 		}}
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
-		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
+		l.step(plan.Step{StepID: id("m1", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 4}[s.Host] * time.Second)

@@ -108,7 +108,7 @@ func TestMissingImage(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		found  resource.Observed
-		action plan.Action
+		action plan.Verb
 		want   string // the expected cause or observation
 		is     bool   // whether the expected cause explains the failing Pod
 	}{

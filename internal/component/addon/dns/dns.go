@@ -31,8 +31,9 @@ const serviceAddress = 10
 
 // Steps returns the step that deploys CoreDNS, and any findings about its configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
-		component.NodeImages}, Provides: []plan.Goal{component.Networked}}
+	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
+			Provides: []plan.Goal{component.Networked}}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
 		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil

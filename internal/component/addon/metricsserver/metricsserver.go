@@ -25,8 +25,8 @@ var manifest string
 
 // Steps returns the step that deploys metrics-server, or the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
-		component.NodeImages}}
+	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages}}}
 	if in.Cluster.Addons.MetricsServer.Disabled {
 		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil

@@ -103,6 +103,6 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	// Applications wait for the removal, because one of them may replace an add-on.
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: RemovalStep},
-		Needs: []plan.Goal{component.Access}, Provides: []plan.Goal{component.AddonsReady},
+		Order:     plan.Order{Needs: []plan.Goal{component.Access}, Provides: []plan.Goal{component.AddonsReady}},
 		Resources: []resource.Resource{removed}}}, nil
 }

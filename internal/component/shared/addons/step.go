@@ -53,9 +53,9 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: a.Name},
-		Needs:    []plan.Goal{component.Access, component.NodeImages, component.Networked},
-		Provides: []plan.Goal{component.AddonsReady}, Resources: resources, Ensures: component.AsProbes(c.Rollouts),
-	}}, nil
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.Networked},
+			Provides: []plan.Goal{component.AddonsReady}},
+		Resources: resources, Health: plan.Health{Ensures: component.AsProbes(c.Rollouts)}}}, nil
 }
 
 // resources returns the check for other installations, the objects in order, and the resource that prunes all others.

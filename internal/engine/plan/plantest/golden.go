@@ -57,7 +57,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 		if s.Group != "" {
 			fmt.Fprintf(&text, "  group %s\n", s.Group)
 		}
-		for _, o := range s.Outages {
+		for _, o := range s.AllOutages() {
 			fmt.Fprintf(&text, "  interrupts %s\n", o.Service)
 		}
 		for _, c := range s.Requires {
