@@ -1,0 +1,157 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// state is the state of a step during a run.
+type state int
+
+const (
+	idle state = iota // the step has no changes, but its prerequisites have not finished
+	waiting
+	ready // the step's prerequisites are met
+	running
+	done
+	failed
+	skipped
+)
+
+type node struct {
+	*plan.Step
+	change *plan.StepChange // nil if the step has nothing to do
+	groups []*group
+	slots  []*group // groups whose limit of disrupted hosts this step counts against
+	state  state
+	err    error
+	// taint is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run, despite
+	// that failure.
+	taint *becauseError
+	// until is the step that ends the disruption which this step starts (Step.Until). The field affects lists that step
+	// and the steps whose services this step interrupts (Step.Inherited).
+	until   *node
+	affects []*node
+	// uncordons reports whether the step ends the disruption that a drain started.
+	uncordons bool
+	// admitted reports whether the step passed the check that it leaves enough healthy replicas of each service.
+	admitted bool
+	// reportedByPlan is true if the step failed because the plan already reports its host as unreachable or blocked.
+	reportedByPlan bool
+	// applied holds the resources that the step has changed. progressed reports whether that set has grown since the
+	// connection was last lost. While the step runs, only its goroutine uses these fields.
+	applied    map[resource.ID]bool
+	progressed bool
+	// cancel aborts the step while it runs.
+	cancel context.CancelCauseFunc
+	// disrupts reports whether the step disrupts a host or service replica that was healthy before.
+	disrupts bool
+	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
+	healthy bool
+	// after names the prerequisite step that finished last.
+	after  string
+	needs  []need
+	blocks []*node // steps that have this step as a prerequisite
+	// ends lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
+	ends []*node
+}
+
+// trial returns the key shared by steps that make the same change on different hosts: the step's name without a
+// trailing host name.
+func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()) }
+
+func newExecution(p *plan.Plan, o Options) *execution {
+	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
+		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate)}
+	changes := map[plan.StepID]*plan.StepChange{}
+	for i := range p.Steps {
+		changes[p.Steps[i].StepID] = &p.Steps[i]
+	}
+	blocked := p.BlockedHosts()
+	for i := range p.Graph {
+		s := &p.Graph[i]
+		n := &node{Step: s, state: idle}
+		c := changes[s.StepID]
+		why, missing := p.Missing[s.Host]
+		switch {
+		case p.Failed[s.StepID] != nil:
+			n.state, n.reportedByPlan, n.err = failed, true, p.Failed[s.StepID]
+		case missing:
+			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
+		case blocked[""] != "":
+			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
+		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.Work():
+			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
+		case c == nil:
+		case len(c.Blocked) > 0:
+			n.state, n.err = failed, fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
+			if c.BlockedForNow {
+				n.err = BlockedForNowError{n.err}
+			}
+		case len(c.Unknown) > 0:
+			n.state, n.err = failed, fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
+		case c.Work():
+			n.state, n.change = waiting, c
+		}
+		e.nodes[s.StepID] = n
+		e.order = append(e.order, n)
+	}
+	for _, n := range e.order {
+		for _, c := range n.Requires {
+			c := need{Condition: c}
+			for _, id := range c.Of {
+				other := e.nodes[id]
+				c.of, other.blocks = append(c.of, other), append(other.blocks, n)
+			}
+			n.needs = append(n.needs, c)
+		}
+	}
+	trials := newTrials()
+	for _, g := range p.Groups {
+		e.groups[g.Name] = newGroup(g, o.Broken[g.Name], trials)
+	}
+	for host := range p.Missing {
+		e.markUnreachable(host)
+	}
+	left := map[string]bool{} // by host: whether a step in a disruption group has work left
+	for _, n := range e.order {
+		g := e.groups[n.Group]
+		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
+		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
+			g.markUnhealthy(n.Member(), n.trial())
+		}
+		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
+			trials.recordFailure(n.trial(), n.Member(), g)
+		}
+	}
+	for _, n := range e.order {
+		for _, name := range n.Groups() {
+			if g := e.groups[name]; g != nil {
+				n.groups = append(n.groups, g)
+			}
+		}
+		for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
+			if other := e.nodes[id]; other != nil {
+				n.affects = append(n.affects, other)
+			}
+		}
+		// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
+		// hosts, because the steps after the drain disrupt it.
+		if n.until = e.nodes[n.Until]; n.until != nil {
+			n.until.uncordons = true
+			if n.state == idle && n.until.state == waiting {
+				n.state = waiting
+			}
+		}
+	}
+	for _, g := range e.groups {
+		g.forgetRecovered(func(host string) bool { return left[host] })
+	}
+	e.leader = newLeader(e.order)
+	return e
+}
