@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -85,7 +85,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
-	c.Flags().DurationVar(&timeout, "timeout", kubenode.DrainTime,
+	c.Flags().DurationVar(&timeout, "timeout", drain.DefaultTimeout,
 		"how long to wait for Pods to be evicted; at least 1s")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c

@@ -5,8 +5,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -15,7 +15,7 @@ func APIServerReady(c *cluster.Cluster, h v1alpha1.Host) resource.Probe {
 	return systemd.HTTPAnswers{Name: "kube-apiserver", URL: "https://" + c.APIServer(h) + c.Health("/readyz"),
 		CA: credential.PKIDir + "/ca.crt", Recovery: systemd.Recovery{Advice: UnhealthyPodAdvice,
 			// API Priority and Fairness exempts this path, so it is served even while other requests wait for etcd.
-			Restart: container.RestartHung("kube-apiserver", "https://"+c.APIServer(h)+"/livez?exclude=etcd")}}
+			Restart: staticpod.RestartHung("kube-apiserver", "https://"+c.APIServer(h)+"/livez?exclude=etcd")}}
 }
 
 // UnhealthyPodAdvice is the advice for an etcd member or a control plane component that runs but is not healthy.

@@ -9,16 +9,16 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // Inputs returns the resource that restarts the program's static Pod when its files change although its manifest does
 // not. The argument runs is the probe of that manifest.
-func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) container.PodInputs {
-	c, r := in.Cluster, container.InputsOf(pod)
-	r.Digest = runs.(container.StaticPodRuns).Digest
+func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) staticpod.Inputs {
+	c, r := in.Cluster, staticpod.InputsOf(pod)
+	r.Digest = runs.(staticpod.Runs).Digest
 	for _, required := range o.Required(c, h, pod.Name) {
 		r.HostFiles = append(r.HostFiles, required.(files.Required).Path)
 	}

@@ -180,7 +180,7 @@ func (l Loop) observeApplication(ctx context.Context, all heldBack, steps []plan
 
 // unobserved returns the difference of a step whose observation failed as a whole.
 func unobserved(s plan.Step, err error) plan.Difference {
-	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
 	for _, r := range s.Resources {
 		o.Resources[r.ID().String()] = resource.Observed{State: resource.Unknown, Reason: fmt.Sprint(err)}
 	}

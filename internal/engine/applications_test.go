@@ -104,9 +104,9 @@ func (*stagedCluster) Snapshot(context.Context, engine.Needs) (engine.Snapshot, 
 func (*stagedCluster) Refresh(context.Context) error { return nil }
 
 func (c *stagedCluster) Observe(ctx context.Context, steps []plan.Step, hosts []string,
-	report func(string, plan.Observation, error)) error {
+	report func(string, resource.Observation, error)) error {
 	for _, host := range hosts {
-		o, err := plan.Observation{Resources: map[string]resource.Observed{}}, c.reach(host)
+		o, err := resource.Observation{Resources: map[string]resource.Observed{}}, c.reach(host)
 		for _, s := range steps {
 			if s.Host != host || c.finished(s.Name) {
 				continue

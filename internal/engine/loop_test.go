@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // loopTarget is a cluster of one host, on which a step has work until it has succeeded.
@@ -53,8 +53,8 @@ func (*loopTarget) Snapshot(ctx context.Context, _ engine.Needs) (engine.Snapsho
 func (*loopTarget) Refresh(context.Context) error { return nil }
 
 func (l *loopTarget) Observe(_ context.Context, steps []plan.Step, hosts []string,
-	report func(string, plan.Observation, error)) error {
-	o := plan.Observation{Resources: map[string]resource.Observed{}, Removals: l.orphans}
+	report func(string, resource.Observation, error)) error {
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Removals: l.orphans}
 	for _, s := range steps {
 		if !s.Resets() && !slices.Contains(l.done, s.Name) {
 			o.Resources[s.Resources[0].ID().String()] = resource.Observed{State: resource.Absent,
@@ -117,7 +117,7 @@ func loopSteps(names ...string) (steps []plan.Step) {
 		s := plan.Step{StepID: plan.StepID{Host: "m1", Name: name},
 			Resources: []resource.Resource{files.NewFile("/"+name, name)}}
 		if strings.HasPrefix(name, "destroy") {
-			s.Resources = []resource.Resource{container.StaticPodsGone{Names: []string{name}}}
+			s.Resources = []resource.Resource{staticpod.Stopped{Names: []string{name}}}
 		}
 		if i > 0 {
 			s.Requires = []plan.Condition{plan.After(steps[i-1].StepID)}

@@ -89,7 +89,7 @@ type Target interface {
 	Refresh(context.Context) error
 	// Observe calls report once for each of the hosts, possibly concurrently, with the state of the steps' resources.
 	Observe(ctx context.Context, steps []plan.Step, hosts []string,
-		report func(host string, o plan.Observation, err error)) error
+		report func(host string, o resource.Observation, err error)) error
 	// Host returns a connected and locked host on which steps can run.
 	Host(ctx context.Context, name string) (run.Host, error)
 }

@@ -174,7 +174,7 @@ func (l Loop) compare(ctx context.Context, steps []plan.Step, hosts []string,
 	byHost := plan.IndexByHost(steps)
 	var comparison plan.Comparison
 	var mu sync.Mutex
-	err = l.Target.Observe(ctx, steps, hosts, func(host string, o plan.Observation, err error) {
+	err = l.Target.Observe(ctx, steps, hosts, func(host string, o resource.Observation, err error) {
 		if orphans == nil {
 			o.Removals = nil
 		} else {

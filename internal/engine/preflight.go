@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 const (
@@ -71,9 +71,9 @@ func (s *Session) runtimeEvictions(ctx context.Context, v Snapshot) []plan.Findi
 	if host == "" || len(v.Cluster.Nodes()) < 2 { // an only node is not drained
 		return nil
 	}
-	report := kubenode.EvictionsReport{API: change.API, Nodes: slices.Sorted(maps.Keys(change.Leaves))}
+	report := drain.EvictionsReport{API: change.API, Nodes: slices.Sorted(maps.Keys(change.Leaves))}
 	found, lost := s.fleet.CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
-	var obstacles []kubenode.Obstacle
+	var obstacles []drain.Obstacle
 	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
 		return []plan.Finding{{Careful: true, Message: "cannot check whether the nodes can be drained: " + failure}}
 	}

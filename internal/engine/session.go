@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/revisions"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Options configures a session.
@@ -134,7 +135,7 @@ func (s *Session) Refresh(ctx context.Context) error { return s.fleet.GatherFact
 // Observe reports the state of the steps' resources on the given hosts, concurrently. From then on, each host may
 // request the files, certificates and secrets of its steps.
 func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string,
-	report func(host string, o plan.Observation, err error)) error {
+	report func(host string, o resource.Observation, err error)) error {
 	s.blobs.AddSteps(steps)
 	s.keys.Authorize(steps)
 	byHost, wanted := plan.IndexByHost(steps), map[string]bool{}
@@ -145,7 +146,7 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 		if !wanted[name] {
 			return
 		}
-		var o plan.Observation
+		var o resource.Observation
 		client, err := s.fleet.Connected(ctx, name)
 		if err == nil {
 			o, err = client.Observe(ctx, byHost.Of(name))

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 // An exploredCommand is what the user runs in a scenario.
@@ -111,7 +111,7 @@ func (a *action) checkCommandChanges(r resource.Resource) {
 	case restoration:
 		a.checkRestoreChanges(op, r)
 	case Reset:
-		if drain, _ := r.(kubenode.Drain); !slices.Contains(op.Hosts, drain.Node) {
+		if drain, _ := r.(drain.Drain); !slices.Contains(op.Hosts, drain.Node) {
 			a.violation("%s changes %s during a reset", a.step, r.ID())
 		}
 	case Forget, forgetReset:

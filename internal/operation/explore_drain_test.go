@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 type drainCommand struct {
@@ -32,8 +32,8 @@ func (c drainCommand) try(w *clusterModel) {
 // checkNodeChanges enforces that a drain changes only its node, and records the user's cordon first.
 func (a *action) checkNodeChanges(op Node, r resource.Resource) {
 	switch r.ID() {
-	case kubenode.Cordon{Node: op.node}.ID():
-	case kubenode.Drain{Node: op.node}.ID():
+	case drain.Cordon{Node: op.node}.ID():
+	case drain.Drain{Node: op.node}.ID():
 		if !a.machines[op.node].cordoned {
 			a.violation("%s evicts Pods before the cordon is recorded", a.step)
 		}

@@ -17,10 +17,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -197,7 +199,7 @@ func (a *action) apply(r resource.Resource) error {
 		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
 	case systemd.Restarted:
 		a.stop(r.Name)
-	case container.HungPodRestarted:
+	case staticpod.HungPodRestarted:
 		a.restartHung(r.Name)
 	case systemd.KubeletReconnected:
 		a.stop(systemd.KubeletUnit)
@@ -207,7 +209,7 @@ func (a *action) apply(r resource.Resource) error {
 		a.m.relistedFor = r.Since
 	case workload.RolloutUnseen:
 		a.restored.statusReset[r.ID()] = true
-	case kubenode.Cordon:
+	case drain.Cordon:
 		a.machines[r.Node].cordoned = r.Cordoned
 	case files.Directory:
 		a.own(r.ID())
@@ -216,19 +218,19 @@ func (a *action) apply(r resource.Resource) error {
 	case checkpoint.Valid:
 		a.checkDrained(a.step)
 		k.Checkpoints.CPU = facts.Checkpoint{}
-	case container.RuntimeChanged:
+	case container.RuntimeSwitch:
 		a.checkDrained(a.step)
 		a.stop(a.m.services()...)
 		k.Runtime = r.To
-	case container.StaticPodsGone:
+	case staticpod.Stopped:
 		for _, pod := range r.Names {
 			a.removePod(pod)
 		}
 	case credential.NoCAKey:
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
-	case reboot.Request, reboot.Command, reboot.Reboot, kubenode.BackInService:
+	case reboot.Request, reboot.Command, reboot.Reboot, drain.BackInService:
 		a.applyToReboot(r)
-	case kubenode.Drain:
+	case drain.Drain:
 		if node := a.machines[r.Node]; r.Reboot {
 			a.checkOneAtATime(r.Node)
 			node.rebootCordon = !node.cordoned
@@ -249,7 +251,7 @@ func (a *action) apply(r resource.Resource) error {
 			a.checkPrerequisites(a.step, "uncordons the node")
 		}
 		a.machines[r.Name].registered, a.machines[r.Name].drained = true, false
-	case kubenode.Absent:
+	case drain.NodeAbsent:
 		if a.input.Cluster.Host(r.Name) != nil || r.Name == foreignNode {
 			a.violation("%s deletes a node of the cluster file, or one that was joined by other means", a.step)
 		}

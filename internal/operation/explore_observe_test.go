@@ -12,18 +12,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // observe returns what the agent of a host would report for its steps.
-func (w *clusterModel) observe(host string, steps []plan.Step) plan.Observation {
-	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observation {
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
 	wanted := map[resource.ID]bool{}
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -87,16 +89,16 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case checkpoint.Valid:
 		stale := checkpoint.Stale(k.Checkpoints, r.Wanted)
 		return resource.Observed{State: resource.Present, Values: stale}, len(stale) > 0
-	case container.RuntimeChanged:
+	case container.RuntimeSwitch:
 		return present("runtime", k.Runtime), k.Runtime == r.From
 	// These repair actions fix none of the injected faults, so they never have work to do.
-	case container.StaticPodStarted, workload.RolloutNotStalled, workload.RolloutRetried:
+	case staticpod.Started, workload.RolloutNotStalled, workload.RolloutRetried:
 		return absent, false
 	case systemd.Restarted: // the worst case: the service runs, so the escalation restarts it
 		return absent, true
-	case container.HungPodRestarted:
+	case staticpod.HungPodRestarted:
 		return present("container", r.Name), w.hangs(host, r.Name)
-	case container.StaticPodsGone:
+	case staticpod.Stopped:
 		o := present()
 		for _, name := range r.Names {
 			if k.Manifests[name+".yaml"] != "" {
@@ -122,10 +124,10 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return o, m.restoredBy != r.Restore
 	case workload.RolloutUnseen:
 		return w.observeNode(r.Of.API, present("seen", "yes"), !w.restored.statusReset[r.ID()])
-	case reboot.Request, reboot.Command, reboot.Reboot, kubenode.BackInService, etcdmember.Follower:
+	case reboot.Request, reboot.Command, reboot.Reboot, drain.BackInService, etcdmember.Follower:
 		o := w.observeReboot(m, r)
 		return o, o.State == resource.Unknown || o.Blocked != "" || len(r.Diff(o)) > 0
-	case kubenode.Cordon:
+	case drain.Cordon:
 		cordoned := w.machines[r.Node].cordoned
 		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)
 	case credential.NoCAKey:
@@ -146,14 +148,14 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeMember(r.Client, absent, !slices.Contains(w.voters(etcdOfClient(r.Client)), r.Name))
 	case etcdmember.Absent:
 		return w.observeMember(r.Client, present(), w.member(etcdOfClient(r.Client), r.Name) >= 0)
-	case kubenode.Drain:
+	case drain.Drain:
 		node := w.machines[r.Node]
-		pods := kubenode.DrainDetails{Pods: []kubenode.PodToEvict{{Name: "default/app"}}}
+		pods := drain.Details{Pods: []drain.PodToEvict{{Name: "default/app"}}}
 		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
 	case kubenode.Node:
 		node := w.machines[r.Name]
 		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
-	case kubenode.Absent:
+	case drain.NodeAbsent:
 		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}
 	w.violation("the model does not know %s", r.ID())
@@ -224,7 +226,7 @@ func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[strin
 
 func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	switch p := p.(type) {
-	case container.StaticPodRuns:
+	case staticpod.Runs:
 		if w.machines[host].forced && time.Since(w.start) < w.forcedAt+15*time.Second {
 			return false // the step has to wait for the member, which is when users interrupt it
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 )
 
@@ -124,7 +124,7 @@ func (w *clusterModel) observeReboot(m *machine, r resource.Resource) resource.O
 		return present("succeeded", resource.YesNo(m.facts.Reboot.Command.Request == r.Request))
 	case reboot.Reboot:
 		return present("pending", resource.YesNo(m.facts.BootID == r.BootID))
-	case kubenode.BackInService:
+	case drain.BackInService:
 		node := w.machines[r.Node]
 		o := present("rebooting", resource.YesNo(node.rebootCordon), "request", node.rebootedFor)
 		o, _ = w.observeNode(r.API, o, true)
@@ -151,7 +151,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 		m.reboots++
 		m.backAt, m.facts.BootID = time.Now().Add(bootTime), fmt.Sprint("boot ", m.reboots)
 		m.facts.Reboot.Needed = false
-	case kubenode.BackInService:
+	case drain.BackInService:
 		a.checkPrerequisites(a.step, "uncordons the node")
 		node := a.machines[r.Node]
 		node.rebootCordon, node.drained, node.rebootedFor = false, false, r.Request

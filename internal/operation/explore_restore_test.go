@@ -17,9 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // The backup has two Nodes that are not hosts of the model.
@@ -95,7 +95,7 @@ func (a *action) checkRestoreChanges(op restoration, r resource.Resource) {
 		a.violation("%s changes %s before the confirmation", a.step, r.ID())
 	}
 	switch r.(type) {
-	case container.StaticPodsGone:
+	case staticpod.Stopped:
 		a.restored.unfinished = true
 	case files.SetAside:
 		for name, m := range a.machines {

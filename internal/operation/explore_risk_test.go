@@ -13,20 +13,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // destructiveKinds lists the kinds with changes that a later apply cannot undo. The exploration does not rely on the
 // registered traits, so that it notices a kind whose risk is understated.
 func destructiveKinds() []resource.Resource {
 	return []resource.Resource{
-		etcdmember.Absent{}, etcdmember.Retired{}, etcdmember.StaleData{}, kubenode.Absent{}, credential.NoCAKey{},
-		checkpoint.Valid{}, container.StaticPodsGone{}, container.RuntimeChanged{}, container.RootMoved{},
+		etcdmember.Absent{}, etcdmember.Retired{}, etcdmember.StaleData{}, drain.NodeAbsent{}, credential.NoCAKey{},
+		checkpoint.Valid{}, staticpod.Stopped{}, container.RuntimeSwitch{}, container.RootMoved{},
 		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, objectset.Leftovers{},
 		objectset.Pruned{}, objectset.RemovedAddons{},
 	}

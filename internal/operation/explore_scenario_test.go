@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -189,8 +190,8 @@ func modelledResources(step plan.Step) []resource.Resource {
 				kept = append(kept, r)
 			}
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
-			etcdmember.Disarmed, etcdmember.BackupBefore, kubenode.Drain, kubenode.Node, kubenode.Absent,
-			container.StaticPodsGone, container.RuntimeChanged, checkpoint.Valid, credential.NoCAKey,
+			etcdmember.Disarmed, etcdmember.BackupBefore, drain.Drain, kubenode.Node, drain.NodeAbsent,
+			staticpod.Stopped, container.RuntimeSwitch, checkpoint.Valid, credential.NoCAKey,
 			files.Identity, etcdmember.BackupFetched, etcdmember.Restored, systemd.KubeletReconnected:
 			kept = append(kept, r)
 		}

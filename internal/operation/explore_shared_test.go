@@ -117,9 +117,9 @@ func (w *sharedCluster) Snapshot(ctx context.Context, needs engine.Needs) (engin
 }
 
 func (w *sharedCluster) Observe(ctx context.Context, steps []plan.Step, hosts []string,
-	report func(string, plan.Observation, error)) error {
+	report func(string, resource.Observation, error)) error {
 	onHosts := slices.DeleteFunc(slices.Clone(steps), func(s plan.Step) bool { return len(w.inAPI[s.Name]) > 0 })
-	return w.clusterModel.Observe(ctx, onHosts, hosts, func(host string, o plan.Observation, err error) {
+	return w.clusterModel.Observe(ctx, onHosts, hosts, func(host string, o resource.Observation, err error) {
 		for _, s := range steps {
 			if s.Host == host {
 				w.api.do(func() { w.api.observe(w.inAPI[s.Name], o.Resources) })

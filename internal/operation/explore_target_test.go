@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
@@ -208,12 +209,12 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 
 // Observe implements engine.Target.
 func (w *clusterModel) Observe(ctx context.Context, steps []plan.Step, hosts []string,
-	report func(string, plan.Observation, error)) error {
+	report func(string, resource.Observation, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, host := range hosts {
 		if w.lost(host) {
-			report(host, plan.Observation{}, &agent.LostError{Host: host, Err: errors.New("no route to host")})
+			report(host, resource.Observation{}, &agent.LostError{Host: host, Err: errors.New("no route to host")})
 			continue
 		}
 		var own []plan.Step

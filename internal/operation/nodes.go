@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
@@ -54,11 +55,11 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
-		Resources: []resource.Resource{kubenode.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
+		Resources: []resource.Resource{drain.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
 	switch {
 	case n.drain:
 		step.Name = "drain " + n.node
-		step.Resources = append(step.Resources, kubenode.Drain{API: api, Node: n.node, Timeout: n.timeout})
+		step.Resources = append(step.Resources, drain.Drain{API: api, Node: n.node, Timeout: n.timeout})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 // settleReboot follows the last reboot, and waits until the add-ons have all their Pods again.
@@ -66,7 +66,7 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	uncordon := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon nodes"}}
 	for _, n := range v.Nodes {
 		if n.Cordoned {
-			uncordon.Resources = append(uncordon.Resources, kubenode.BackInService{API: api, Node: n.Name})
+			uncordon.Resources = append(uncordon.Resources, drain.BackInService{API: api, Node: n.Name})
 		}
 	}
 	steps := closingSteps(v)

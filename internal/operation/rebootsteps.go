@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
@@ -149,7 +150,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	if p.drains(h) {
 		s, api := p.nodeStep(h, "drain")
 		s.Resources = []resource.Resource{
-			kubenode.Drain{API: api, Node: h.Name, Timeout: p.timeout, Dead: true, Returns: true, Reboot: true}}
+			drain.Drain{API: api, Node: h.Name, Timeout: p.timeout, Dead: true, Returns: true, Reboot: true}}
 		s.Outages = outages // no node is drained for a reboot that would be refused
 		steps = append(steps, s)
 	}
@@ -194,7 +195,7 @@ func (p rebootPlanner) finishingSteps(h v1alpha1.Host) []plan.Step {
 
 func (p rebootPlanner) uncordon(h v1alpha1.Host, request string) plan.Step {
 	s, api := p.nodeStep(h, "uncordon")
-	s.Resources = []resource.Resource{kubenode.BackInService{API: api, Node: h.Name, Request: request}}
+	s.Resources = []resource.Resource{drain.BackInService{API: api, Node: h.Name, Request: request}}
 	return s
 }
 

@@ -4,7 +4,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 // nodesToDrain splits the nodes that are reset into those that are drained first and the others. A drain needs a ready
@@ -40,7 +40,7 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 	for _, name := range nodes {
 		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
 			// A kubelet that runs may still be cut off from the API.
-			Resources: []resource.Resource{kubenode.Drain{API: api, Node: name, Dead: true}}})
+			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true}}})
 	}
 	return round, err
 }

@@ -17,10 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -192,7 +191,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 		if _, there := k.Manifests["kube-apiserver.yaml"]; there && !keepsRunning[name] {
 			planes = append(planes, plan.Step{StepID: plan.StepID{Host: name, Name: "control plane ends"},
 				Resources: []resource.Resource{
-					container.StaticPodsGone{Names: []string{"kube-controller-manager", "kube-scheduler",
+					staticpod.Stopped{Names: []string{"kube-controller-manager", "kube-scheduler",
 						"kube-apiserver"},
 						Dir: staticpod.Dir, AtOnce: true},
 				}})
@@ -200,7 +199,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 		if etcd.HasMember(c.MainEtcd(), every[name]) && k.Etcd.Restored != r.ID {
 			members = append(members, plan.Step{StepID: plan.StepID{Host: name, Name: facts.MainEtcd + etcd.Ends},
 				Resources: []resource.Resource{
-					container.StaticPodsGone{Names: []string{facts.MainEtcd}, Dir: staticpod.Dir,
+					staticpod.Stopped{Names: []string{facts.MainEtcd}, Dir: staticpod.Dir,
 						AtOnce: true},
 					files.SetAside{Path: c.Etcd.DataDir + "/member"},
 				}})
@@ -225,7 +224,7 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 	for _, n := range v.Nodes {
 		if h := c.Host(n.Name); h == nil && slices.Contains(r.hostsThen, n.Name) || h != nil && !c.IsNode(*h) {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
-				Resources: []resource.Resource{kubenode.Absent{API: api, Name: n.Name}}})
+				Resources: []resource.Resource{drain.NodeAbsent{API: api, Name: n.Name}}})
 		}
 	}
 	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}

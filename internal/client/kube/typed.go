@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -99,3 +100,11 @@ func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) 
 	}
 	return &object, nil
 }
+
+// IsTerminated reports whether a Pod has succeeded or failed and will not run again.
+func IsTerminated(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+}
+
+// CompareNames orders Pods by namespace and name.
+func CompareNames(a, b *corev1.Pod) int { return strings.Compare(NameOf(a), NameOf(b)) }

@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -148,7 +148,7 @@ func TestOneMoreComponent(t *testing.T) {
 	if got := order(steps); !strings.Contains(got, "\nagent (w1 w2)\n    kubelet\n") {
 		t.Errorf("its step is not in the order:\n%s", got)
 	}
-	if got := planned[kernel.FirewallPorts](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {
+	if got := planned[firewall.Ports](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {
 		t.Errorf("its port is not opened: %q", got)
 	}
 	older, _ := all.Build(w, withoutHostImages(clustertest.Everything()), list)

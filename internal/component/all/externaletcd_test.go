@@ -11,9 +11,9 @@ import (
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
@@ -27,7 +27,7 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	}
 	for _, s := range steps {
 		for _, r := range s.Resources {
-			if _, beside := r.(container.ManifestCopies); beside {
+			if _, beside := r.(staticpod.ManifestCopies); beside {
 				continue
 			}
 			switch path := r.ID().Name; {

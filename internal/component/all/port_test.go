@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 )
 
 // declared returns the context of a cluster with the standard components.
@@ -56,7 +56,7 @@ func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	in := declared(c)
 	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, bundle.NewSet(clustertest.Everything())
 	steps := all.HostSteps(in)
-	rules := planned[kernel.FirewallPorts](steps, host)
+	rules := planned[firewall.Ports](steps, host)
 	return slices.Concat(rules.Ports, rules.Protocols)
 }
 

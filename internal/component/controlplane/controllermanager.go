@@ -16,7 +16,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -60,7 +59,7 @@ func healthProbe(program string, extra map[string]string, port int) resource.Pro
 	host := cmp.Or(probeEndpoint(extra).Host, loopback)
 	url := "https://" + net.JoinHostPort(host, strconv.Itoa(port)) + "/healthz"
 	return systemd.HTTPAnswers{Name: program, URL: url, SelfSigned: true,
-		Recovery: systemd.Recovery{Restart: container.RestartHung(program, url), Advice: component.UnhealthyPodAdvice}}
+		Recovery: systemd.Recovery{Restart: staticpod.RestartHung(program, url), Advice: component.UnhealthyPodAdvice}}
 }
 
 // controllerManagerFlags returns kubeadm's flags (getControllerManagerCommand) plus the node CIDR and certificate

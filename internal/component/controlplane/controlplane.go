@@ -19,7 +19,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -204,7 +203,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 			return plan.Step{}, err
 		}
 		inputs := component.OptionsOf(c, pod.Name).Inputs(in, h, pod, runs)
-		copies := container.ManifestCopies{Manifest: manifest.Path}
+		copies := staticpod.ManifestCopies{Manifest: manifest.Path}
 		if pod.Name == apiServer {
 			for _, file := range settings {
 				inputs.RestartOn = append(inputs.RestartOn, file.ID())
@@ -235,7 +234,7 @@ func emulate(pod *corev1.Pod, version string) {
 
 // restart returns a resource that restarts a component when its kubeconfig changes.
 func restart(program, conf string) resource.Resource {
-	return container.PodRestart{Name: program, Manifest: path.Join(staticpod.Dir, program+".yaml"),
+	return staticpod.Restart{Name: program, Manifest: path.Join(staticpod.Dir, program+".yaml"),
 		RestartOn: []resource.ID{credential.Kubeconfig{Path: kubernetesDir + "/" + conf}.ID()}}
 }
 

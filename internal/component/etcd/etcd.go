@@ -17,10 +17,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // Step and Formed are the names of the main etcd's steps on each host. The steps of another etcd cluster begin with
@@ -221,7 +221,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	}
 	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runs))
 	// The manifest comes last, because the kubelet starts the Pod immediately.
-	s.Resources = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path})
+	s.Resources = append(s.Resources, manifest, staticpod.ManifestCopies{Manifest: manifest.Path})
 	return s, nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
@@ -88,7 +87,7 @@ func stopEventsSteps(c component.Context) []plan.Step {
 		list = append(list, plan.Step{
 			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
 			Resources: append(transition.RetireMember(c, e, name, c.Hosts[name]),
-				container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}),
+				staticpod.Stopped{Names: []string{e.Name}, Dir: staticpod.Dir}),
 			Order: plan.Order{Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents}},
 		})
 	}

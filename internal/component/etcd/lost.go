@@ -5,7 +5,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
@@ -24,7 +23,7 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 		StepID: plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
 		Order:  plan.Order{Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)}},
 		Resources: []resource.Resource{
-			container.StaticPodsGone{Names: []string{m.Etcd.Name}, Dir: staticpod.Dir, AtOnce: true},
+			staticpod.Stopped{Names: []string{m.Etcd.Name}, Dir: staticpod.Dir, AtOnce: true},
 			files.SetAside{Path: m.Etcd.DataDir + "/member"},
 		},
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
@@ -45,7 +44,7 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 				}
 				// The old Pod may have written a log since the facts were gathered, so the data goes in any case.
 				want := []resource.Resource{
-					container.StaticPodsGone{Names: []string{"etcd"}, Dir: staticpod.Dir, AtOnce: true},
+					staticpod.Stopped{Names: []string{"etcd"}, Dir: staticpod.Dir, AtOnce: true},
 					files.SetAside{Path: "/var/lib/etcd/member"},
 				}
 				if s.Host == "cp3" && !reflect.DeepEqual(s.Resources, want) {

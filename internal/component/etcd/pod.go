@@ -17,7 +17,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -144,5 +143,5 @@ func initialCluster(e cluster.EtcdCluster) string {
 func readyProbe(e cluster.EtcdCluster, h v1alpha1.Host) resource.Probe {
 	return systemd.HTTPAnswers{Name: e.Name, URL: e.MetricsURL(h) + "/readyz", Recovery: systemd.Recovery{
 		// A member responds to an unknown path at once, even without a quorum.
-		Restart: container.RestartHung(e.Name, e.MetricsURL(h)+"/"), Advice: component.UnhealthyPodAdvice}}
+		Restart: staticpod.RestartHung(e.Name, e.MetricsURL(h)+"/"), Advice: component.UnhealthyPodAdvice}}
 }

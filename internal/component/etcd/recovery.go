@@ -63,7 +63,7 @@ func (in RecoveryInput) StopOthers() []plan.Step {
 	for _, name := range in.Others {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + Ends},
 			Resources: []resource.Resource{
-				container.StaticPodsGone{Names: []string{in.Etcd.Name}, Dir: staticpod.Dir},
+				staticpod.Stopped{Names: []string{in.Etcd.Name}, Dir: staticpod.Dir},
 				files.SetAside{Path: in.Etcd.DataDir + "/member"},
 			}})
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 const etcdImage = "registry.k8s.io/etcd:3.7.3-0"
@@ -101,7 +101,7 @@ func TestRecovery(t *testing.T) {
 	}
 	for i, host := range in.Others {
 		s := steps[i]
-		gone, ends := s.Resources[0].(container.StaticPodsGone)
+		gone, ends := s.Resources[0].(staticpod.Stopped)
 		aside, kept := s.Resources[1].(files.SetAside)
 		if s.Host != host || !ends || gone.Names[0] != "etcd" || len(gone.Names) != 1 || !kept ||
 			aside.Path != "/var/lib/etcd/member" || aside.Unless != "" {

@@ -39,7 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
 			executable(f),
-			firewall(in, h, f), // before the tools and packages, which hosts fetch from each other
+			firewallRules(in, h, f), // before the tools and packages, which hosts fetch from each other
 			tools(in, h),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -30,9 +31,9 @@ func TestFirewalldPolicyOnlyWithoutATunnel(t *testing.T) {
 	} {
 		c := load(t, more)
 		in, h, f := component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11")
-		list := append(firewall(in, h, f), forwarding(in, h, f)...)
+		list := append(firewallRules(in, h, f), forwarding(in, h, f)...)
 		if got := slices.ContainsFunc(list, func(r resource.Resource) bool {
-			return r.ID() == kernel.FirewalldPolicy{}.ID()
+			return r.ID() == firewall.FirewalldPolicy{}.ID()
 		}); got != want {
 			t.Errorf("%q: policy=%t, want %t", more, got, want)
 		}

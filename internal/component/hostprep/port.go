@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -51,9 +51,9 @@ func tunnelsAll(n v1alpha1.Network) bool {
 // firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
-// firewall returns the resources that open ports or stop the firewall. With firewall: disable, the units are declared
+// firewallRules returns the resources that open ports or stop the firewall. With firewall: disable, the units are declared
 // as stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
-func firewall(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
 	var list []resource.Resource
 	switch {
@@ -62,7 +62,7 @@ func firewall(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 			list = append(list, systemd.Unit{Name: unit})
 		}
 	case p.Firewall == v1alpha1.Open && f.Firewall != "":
-		rules := kernel.FirewallPorts{Tool: f.Firewall, Sources: podRanges(in.Cluster, h)}
+		rules := firewall.Ports{Tool: f.Firewall, Sources: podRanges(in.Cluster, h)}
 		rules.Ports, rules.Protocols = openPorts(in, h)
 		vip, _ := netip.ParseAddr(in.Cluster.Endpoint.Address)
 		rules.VRRPOverIPv6 = in.Cluster.HoldsVIP(h) && vip.Unmap().Is6()
@@ -84,13 +84,13 @@ func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.
 	var list []resource.Resource
 	if p.Firewall == v1alpha1.Open && f.Firewall == "firewalld" && in.Cluster.IsNode(h) &&
 		!tunnelsAll(in.Cluster.Network) {
-		list = kernel.FirewalldForwarding(in.Cluster.Network.PodRanges)
+		list = firewall.FirewalldForwarding(in.Cluster.Network.PodRanges)
 	}
 	// If a unit loads iptables rules, a DROP policy may be intentional.
 	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })
 	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !own {
 		for _, r := range podRanges(in.Cluster, h) {
-			list = append(list, kernel.Forwarding{Range: r})
+			list = append(list, firewall.Forwarding{Range: r})
 		}
 	}
 	return list

@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // podRules returns resources that make the kubelet restart Pods whose nftables rules were flushed. In iptables mode,
@@ -18,12 +19,12 @@ func podRules(in component.Context) []resource.Resource {
 	}
 	if !in.Cluster.KubeProxy.Disabled {
 		list = append(list,
-			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES",
+			podnetwork.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES",
 				Metrics: "http://" + net.JoinHostPort(component.KubeProxyLoopback(in.Cluster), "10249") + "/metrics"})
 	}
 	if in.Cluster.Network.Plugin == v1alpha1.Flannel {
 		list = append(list,
-			container.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD"})
+			podnetwork.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD"})
 	}
 	return list
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
@@ -132,13 +131,13 @@ func removalWarning(l facts.Leaver) plan.Finding {
 func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
-	drain := plan.Step{
+	evict := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Disruption: plan.Disruption{Leaves: l.Name},
 		Order:     plan.Order{Requires: begin, Needs: []plan.Goal{component.Access}},
-		Resources: []resource.Resource{kubenode.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
+		Resources: []resource.Resource{drain.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
 	}
-	steps = append(steps, drain)
-	done := []plan.Condition{plan.After(drain.StepID)}
+	steps = append(steps, evict)
+	done := []plan.Condition{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
 		s := stop(in, l.Name, l.Name, done...)
 		steps, done = append(steps, s), append(done, plan.After(s.StepID))
@@ -163,7 +162,7 @@ func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []pla
 		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},
 		Disruption: plan.Disruption{Leaves: l.Name},
 		Order:      plan.Order{Requires: done, Needs: needs},
-		Resources:  []resource.Resource{kubenode.Absent{API: in.API, Name: l.Name}},
+		Resources:  []resource.Resource{drain.NodeAbsent{API: in.API, Name: l.Name}},
 	}
 	return append(steps, node), plan.After(node.StepID)
 }
@@ -184,6 +183,6 @@ func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
 	if leaves == "" {
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}
-	s.Resources = []resource.Resource{container.StaticPodsGone{Names: component.ControlPlanePods(), Dir: staticpod.Dir}}
+	s.Resources = []resource.Resource{staticpod.Stopped{Names: component.ControlPlanePods(), Dir: staticpod.Dir}}
 	return s
 }

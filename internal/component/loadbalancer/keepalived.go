@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 )
 
 // Files and units on hosts that can hold the virtual IP. keepalived.service and /etc/keepalived remain available for
@@ -44,7 +44,7 @@ func vipResources(in component.Context, h v1alpha1.Host, f facts.Host) []resourc
 	p := programOf(in, h, "keepalived")
 	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f, p))
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
-	return slices.Concat(kernel.NftablesRules(hostimage.Nft(in, h), RulesUnit,
+	return slices.Concat(firewall.NftablesRules(hostimage.Nft(in, h), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
 		[]resource.Resource{health}, p.unitResources(AddressUnit, config, unit))
 }

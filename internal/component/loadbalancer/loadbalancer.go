@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -111,7 +111,7 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if c.HoldsVIP(h) {
 		probes = append(probes, systemd.UnitActive{Name: AddressUnit}, systemd.HTTPAnswers{Name: "balancer",
 			URL: "http://" + healthAddress + "/readyz", Recovery: systemd.Recovery{Advice: backendAdvice}},
-			kernel.NftablesTables{Unit: RulesUnit, Tables: tables(c)})
+			firewall.NftablesTables{Unit: RulesUnit, Tables: tables(c)})
 	}
 	return probes
 }

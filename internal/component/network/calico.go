@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -187,7 +187,7 @@ func calicoRemovalSteps(in component.Context) []plan.Step {
 		steps = append(steps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: leftStep},
 			Order:     plan.Order{Requires: []plan.Condition{plan.After(workloads.StepID)}},
-			Resources: []resource.Resource{container.Calico{Record: *k.Calico, Gone: true}},
+			Resources: []resource.Resource{podnetwork.Calico{Record: *k.Calico, Gone: true}},
 		})
 	}
 	if len(steps) == 0 {

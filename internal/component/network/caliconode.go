@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 const calicoConflist = "10-calico.conflist"
@@ -34,7 +34,7 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 		}
 		s.Resources = append(s.Resources, module)
 	}
-	s.Resources = append(s.Resources, container.Calico{Record: record, IPv4: v4})
+	s.Resources = append(s.Resources, podnetwork.Calico{Record: record, IPv4: v4})
 	return s
 }
 

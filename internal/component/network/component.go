@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -55,9 +55,9 @@ func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !c.IsNode(h) || c.Network.Plugin == v1alpha1.NoPlugin || pluginOf(c).ownAddresses {
 		return nil
 	}
-	list := []resource.Report{kubenode.LeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
+	list := []resource.Report{podnetwork.AddressLeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
 	if routesDirectly(c) {
-		list = append(list, kubenode.FlannelRoutesReport{Ranges: prefixes(c.Network.PodRanges)})
+		list = append(list, podnetwork.FlannelRoutesReport{Ranges: prefixes(c.Network.PodRanges)})
 	}
 	return list
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -129,7 +129,7 @@ const flannelConflist = "10-flannel.conflist"
 
 // flannelSubnet returns a resource that makes flannel pick up the new Pod CIDR of a re-registered node.
 func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
-	return kubenode.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
+	return podnetwork.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
 }
 
 // flannelFiles returns flannel's CNI configuration and its runtime directory. The flannel CNI plugin reads

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // Names of the steps that set flannel's second address on a dual-stack node, and that restore its direct routes.
@@ -35,7 +35,7 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 				Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}}}
 		}
 		if a := c.PodFamilyAddresses(h); len(a) == 2 && splitInterfaces(f, a) == "" {
-			s := step(flannelAddressStep, kubenode.FlannelAddress{Node: h.Name, API: asKubelet(in, h), Address: a[1],
+			s := step(flannelAddressStep, podnetwork.FlannelAddress{Node: h.Name, API: asKubelet(in, h), Address: a[1],
 				Joining: !f.Kubernetes.Joined})
 			if f.Kubernetes.Joined {
 				s.Group = cluster.GroupOf(h)
@@ -45,7 +45,7 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 		// This step has no group: the node's Pods are cut off already, so no node should wait for another.
 		if routesDirectly(c) && f.Kubernetes.Flannel {
 			steps = append(steps,
-				step(flannelRoutesStep, kubenode.FlannelRoutes{Ranges: prefixes(c.Network.PodRanges), Peers: peers}))
+				step(flannelRoutesStep, podnetwork.FlannelRoutes{Ranges: prefixes(c.Network.PodRanges), Peers: peers}))
 		}
 	}
 	return steps

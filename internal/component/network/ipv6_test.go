@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 func TestHostFindings(t *testing.T) {
@@ -63,7 +63,7 @@ func TestFlannelRoutesStep(t *testing.T) {
 		}
 		var got []string
 		for _, s := range flannelNodeSteps(in) {
-			got = append(got, fmt.Sprint(s.Host, " ", s.Resources[0].(kubenode.FlannelRoutes).Peers))
+			got = append(got, fmt.Sprint(s.Host, " ", s.Resources[0].(podnetwork.FlannelRoutes).Peers))
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%q: hosts and their peers are %q; want %q", more, got, want)

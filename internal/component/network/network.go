@@ -15,11 +15,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -197,7 +196,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 			Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 	}
 	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration
-		s.Resources = []resource.Resource{container.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
+		s.Resources = []resource.Resource{podnetwork.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
 			To: in.Restored.At}}
 		// the restore is complete only after this step
 		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()}
@@ -206,7 +205,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.syncPodCIDR != nil {
 		s.Resources = append(s.Resources, p.syncPodCIDR(in, h))
 	}
-	s.Resources = append(s.Resources, leases(in.Cluster, h, asKubelet(in, h)), kubenode.PodAddresses{
+	s.Resources = append(s.Resources, leases(in.Cluster, h, asKubelet(in, h)), podnetwork.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
 		Policy: in.Cluster.Network.Policy,
 	})
@@ -214,8 +213,8 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 }
 
 // leases returns the resource for a node's host-local address leases.
-func leases(c *cluster.Cluster, h v1alpha1.Host, api kubeapi.API) kubenode.Leases {
-	return kubenode.Leases{Node: h.Name, API: api, Network: cniNetwork, Policy: c.Network.Policy}
+func leases(c *cluster.Cluster, h v1alpha1.Host, api kubeapi.API) podnetwork.AddressLeases {
+	return podnetwork.AddressLeases{Node: h.Name, API: api, Network: cniNetwork, Policy: c.Network.Policy}
 }
 
 // asKubelet returns the API as the kubelet on h reaches it.

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -30,7 +30,7 @@ const (
 // The Pod CIDR is read from the API. containerd's conf_template is not used, because it is rendered only once, even if
 // the template or the Pod CIDR changes, and other runtimes have no equivalent.
 func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
-	list := []resource.Resource{kubenode.PodRangeFile{
+	list := []resource.Resource{podnetwork.PodRangeFile{
 		Path: configurations + routedConflist, Node: h.Name, API: asKubelet(in, h),
 		Text: routedConfiguration(mtuOf(in, h)),
 	}}
@@ -38,7 +38,7 @@ func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 		return list
 	}
 	rules := files.NewFile(masqueradePath, masqueradeRules(in.Cluster))
-	return append(list, kernel.NftablesRules(hostimage.Nft(in, h), masqueradeUnit,
+	return append(list, firewall.NftablesRules(hostimage.Nft(in, h), masqueradeUnit,
 		"Rules for what Pods send out of the cluster", rules, masqueradeTables(in.Cluster)...)...)
 }
 
@@ -60,7 +60,7 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	}
 	return []resource.Probe{
 		systemd.UnitActive{Name: masqueradeUnit},
-		kernel.NftablesTables{Unit: masqueradeUnit, Tables: masqueradeTables(c)},
+		firewall.NftablesTables{Unit: masqueradeUnit, Tables: masqueradeTables(c)},
 	}
 }
 
@@ -95,7 +95,7 @@ func routedConfiguration(mtu int) string {
       "ipMasq": false,` + size + `
       "ipam": {
         "type": "host-local",
-        "ranges": ` + kubenode.PodRangesHere + `
+        "ranges": ` + podnetwork.PodRangesHere + `
       }
     },
     {

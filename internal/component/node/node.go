@@ -47,7 +47,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			if transition.DropsCheckpointsLast(in, h) {
 				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 			}
-			steps = append(steps, drain(in, h))
+			steps = append(steps, drainStep(in, h))
 		}
 		s := plan.Step{
 			StepID:    plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // Component returns the container runtime component, which also loads the images of all components.
@@ -43,5 +43,5 @@ func reports(_ *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) && !slices.Contains(h.Roles, v1alpha1.Etcd) {
 		return nil
 	}
-	return []resource.Report{container.StaticPodsReport{}}
+	return []resource.Report{staticpod.Report{}}
 }

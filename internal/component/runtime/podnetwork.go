@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // The kubelet's unit and root directory, regardless of how it was installed.
@@ -22,8 +22,8 @@ const (
 
 // podNetwork describes the interfaces, rules and routes that the Pod network may leave on a host. They are removed with
 // the runtime, once no Pod is running.
-func podNetwork(in component.Context) container.PodNetwork {
-	n := container.PodNetwork{
+func podNetwork(in component.Context) podnetwork.PodNetwork {
+	n := podnetwork.PodNetwork{
 		Ranges: in.Cluster.Network.PodRanges, // routes to other nodes
 		// Removes IPVS rules and ipsets.
 		Cleanup: []string{bundle.ProgramPath("kubernetes"), "kube-proxy", "--cleanup"},

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -22,7 +23,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 	answers := systemd.HTTPAnswers{Name: "etcd"}
 	member := plan.Step{Disruption: plan.Disruption{Group: cluster.ControlPlanes},
 		Order:  plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}},
-		Health: plan.Health{Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}}
+		Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}, answers}}}
 	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
 		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause", false)))
 		if !own {

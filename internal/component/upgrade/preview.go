@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -42,8 +43,8 @@ func (v Preview) Reports() map[string][]resource.Report {
 		}
 		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
 		if h.Name == component.Executor(c, v.Hosts) {
-			all[h.Name] = append(all[h.Name], kubenode.DrainsReport{API: apis.API}, kubenode.NodesReport{API: apis.API},
-				kubenode.EvictionsReport{API: apis.API})
+			all[h.Name] = append(all[h.Name], drain.Report{API: apis.API}, kubenode.NodesReport{API: apis.API},
+				drain.EvictionsReport{API: apis.API})
 		}
 	}
 	return all

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -37,12 +38,12 @@ func (v Preview) Findings() []plan.Finding {
 			apis       []kubeapi.EndingAPI
 			hindrances []string
 			nodes      []kubenode.NodeFound
-			obstacles  []kubenode.Obstacle
+			obstacles  []drain.Obstacle
 		)
 		into := map[string]any{
 			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
-			kubenode.DrainsReport{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
-			kubenode.EvictionsReport{}.ID().Kind: &obstacles,
+			drain.Report{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
+			drain.EvictionsReport{}.ID().Kind: &obstacles,
 		}
 		for _, r := range reports[h.Name] {
 			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
@@ -63,7 +64,7 @@ func (v Preview) Findings() []plan.Finding {
 
 // drainObstacles warns about what would stop the drains, which follow the stage without a way back. System Pods that
 // cannot be replaced block the upgrade, unless that stage has begun.
-func (v Preview) drainObstacles(obstacles []kubenode.Obstacle) []plan.Finding {
+func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	servers := v.Servers()
 	begun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
 	var list []plan.Finding

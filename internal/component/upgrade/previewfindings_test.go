@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -47,8 +48,8 @@ func TestPreview(t *testing.T) {
 			"behind v1.37.3; the same applies to y"},
 		{"a host that is off", "v1.36.8", nodes, []kubenode.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
 			"w1 is unreachable"},
-		{"two budgets", "v1.36.8", kubenode.EvictionsReport{}.ID(),
-			[]kubenode.Obstacle{{Cause: "budgets overlap", Pods: "a/p"}}, "budgets overlap; affected Pods: a/p"},
+		{"two budgets", "v1.36.8", drain.EvictionsReport{}.ID(),
+			[]drain.Obstacle{{Cause: "budgets overlap", Pods: "a/p"}}, "budgets overlap; affected Pods: a/p"},
 		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is still in use, but Kubernetes 1.37 no longer serves it: used by ci"},

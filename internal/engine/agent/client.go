@@ -372,12 +372,12 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 
 // Observe returns how the host differs from the desired state in steps. The steps must be complete, because every other
 // resource that Kubewright installed is reported as orphaned.
-func (c *Client) Observe(ctx context.Context, steps []plan.Step) (plan.Observation, error) {
+func (c *Client) Observe(ctx context.Context, steps []plan.Step) (resource.Observation, error) {
 	var request protocol.ObserveRequest
 	for _, s := range steps {
 		spec, err := encodeStep(s)
 		if err != nil {
-			return plan.Observation{}, err
+			return resource.Observation{}, err
 		}
 		request.Steps = append(request.Steps, spec)
 	}

@@ -16,7 +16,7 @@ func checkCleanUp(t *testing.T, onM3 plan.Action) {
 	orphan := resource.ID{Kind: "unit", Name: "b.service"}
 	all := append(steps(), plan.Step{StepID: id("m3", "incomplete"), Action: onM3})
 	p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1", "m2", "m3"},
-		Found: compared(all, map[string]plan.Observation{
+		Found: compared(all, map[string]resource.Observation{
 			"m1": {Removals: []resource.ID{orphan}},
 			"m2": {Removals: []resource.ID{orphan}, Running: []resource.ID{orphan}},
 			"m3": {Removals: []resource.ID{orphan}},

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -19,12 +19,12 @@ func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan 
 	steps := []plan.Step{{StepID: id("m1", "kubelet"),
 		Health:    plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: name}}},
 		Resources: []resource.Resource{systemd.Unit{Name: name, Active: true, Enabled: true}}}}
-	o := plan.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
+	o := resource.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
 	if why != "" {
 		o.Unhealthy = map[string]string{"unit-active " + name: name + " " + why}
 	}
 	p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
-		Found: compared(steps, map[string]plan.Observation{"m1": o})})
+		Found: compared(steps, map[string]resource.Observation{"m1": o})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,10 +69,10 @@ func TestEscalationForAnotherStepsService(t *testing.T) {
 		"running":               {runs(), true},
 		"running, but disabled": {present("active", "active", "enabled", "disabled"), true},
 	} {
-		o := plan.Observation{Resources: map[string]resource.Observed{unit.ID().String(): c.unit},
+		o := resource.Observation{Resources: map[string]resource.Observed{unit.ID().String(): c.unit},
 			Unhealthy: map[string]string{probe.ID().String(): "connection refused"}}
 		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
-			Found: compared(steps, map[string]plan.Observation{"m1": o})})
+			Found: compared(steps, map[string]resource.Observation{"m1": o})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestRestartsMustBeAnnounced(t *testing.T) {
 			t.Errorf("the later plan has the escalations %v; want %d", later.Steps[0].Escalations, want)
 		}
 	}
-	a, b := container.PodInputs{Name: "a"}, container.PodInputs{Name: "b"}
+	a, b := staticpod.Inputs{Name: "a"}, staticpod.Inputs{Name: "b"}
 	s := plan.StepChange{Step: plan.Step{Resources: []resource.Resource{a, b, systemd.Unit{}}},
 		Changes: []plan.ResourceChange{{Resource: b.ID()}}}
 	if got := s.Planned().Resources; len(got) != 2 || got[0].ID() != b.ID() {
@@ -119,10 +119,10 @@ func TestRestartsAfterOtherStepsArePredicted(t *testing.T) {
 		"only its mode changes":  {present("type", "file", "blob", "b"), runs(), false},
 		"the unit starts anyway": {present("type", "file"), present("active", "failed", "enabled", "enabled"), false},
 	} {
-		o := plan.Observation{Resources: map[string]resource.Observed{program.ID().String(): c.program,
+		o := resource.Observation{Resources: map[string]resource.Observed{program.ID().String(): c.program,
 			"unit " + name: c.unit}}
 		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
-			Found: compared(steps, map[string]plan.Observation{"m1": o})})
+			Found: compared(steps, map[string]resource.Observation{"m1": o})})
 		if err != nil {
 			t.Fatal(err)
 		}

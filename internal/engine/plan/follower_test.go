@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -13,7 +13,7 @@ import (
 // is up to date. Otherwise all hosts in a group would look unhealthy before a change, and would be restarted at once.
 func TestFollower(t *testing.T) {
 	manifest := files.NewFile("/etc/kubernetes/manifests/etcd.yaml", "new")
-	runs := container.StaticPodRuns{Name: "etcd", Manifest: manifest.Path}
+	runs := staticpod.Runs{Name: "etcd", Manifest: manifest.Path}
 	serves := systemd.HTTPAnswers{Name: "etcd"}
 	s := Step{StepID: StepID{Host: "m1", Name: "etcd"}, Resources: []resource.Resource{manifest},
 		Health: Health{Ensures: []resource.Probe{runs, serves}}}
@@ -33,7 +33,7 @@ func TestFollower(t *testing.T) {
 		{"current manifest", "new", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"},
 			[]resource.ID{runs.ID()}},
 	} {
-		got := compare(s, Observation{Resources: map[string]resource.Observed{manifest.ID().String(): is(c.content)},
+		got := compare(s, resource.Observation{Resources: map[string]resource.Observed{manifest.ID().String(): is(c.content)},
 			Unhealthy: c.unhealthy})
 		if changes := len(got.Changes) > 0; changes != (c.content == "old") {
 			t.Errorf("%s: changes are %v", c.name, got.Changes)

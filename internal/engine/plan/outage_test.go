@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -26,7 +26,7 @@ func TestRepairs(t *testing.T) {
 			s.Unhealthy = append(s.Unhealthy, plan.Remark{Resource: systemd.HTTPAnswers{Name: pod}.ID()})
 		}
 		for _, pod := range c.replaced {
-			runs := container.StaticPodRuns{Name: pod, Manifest: pod + ".yaml"}
+			runs := staticpod.Runs{Name: pod, Manifest: pod + ".yaml"}
 			s.Ensures = append(s.Ensures, runs)
 			s.Changes = append(s.Changes,
 				plan.ResourceChange{Resource: runs.Follows(), Changes: []resource.Change{{Disturbs: true}}})

@@ -24,20 +24,6 @@ const (
 	Remove Verb = "remove"
 )
 
-// Observation is the state that an agent observed on its host. It includes only resources that differ from the desired
-// state or have something to report.
-type Observation struct {
-	// observed state, keyed by resource.ID.String
-	Resources map[string]resource.Observed `json:"resources,omitempty"`
-	// Removals lists the orphaned resources, in removal order: Kubewright installed them, but no step wants them any
-	// more.
-	Removals []resource.ID `json:"removals,omitempty"`
-	// Running lists the orphaned resources whose removal stops a running service: units, Pods and manifests.
-	Running []resource.ID `json:"running,omitempty"`
-	// Unhealthy holds the reason for each failing probe, by resource.ID.String.
-	Unhealthy map[string]string `json:"unwell,omitempty"`
-}
-
 // ResourceChange describes the planned change of one resource.
 type ResourceChange struct {
 	Resource resource.ID       `json:"resource"`
@@ -130,7 +116,7 @@ type Difference struct {
 type Comparison struct{ pool changePool }
 
 // Compare compares the steps of a host with the state observed on that host.
-func (all *Comparison) Compare(steps []Step, o Observation) Difference {
+func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference {
 	d := Difference{removals: o.Removals, running: o.Running}
 	compared := make([]StepChange, len(steps))
 	for i, s := range steps {
@@ -200,7 +186,7 @@ func reset(s Step) StepChange {
 				Disturbs: true}}}}}
 }
 
-func compare(s Step, all Observation) StepChange {
+func compare(s Step, all resource.Observation) StepChange {
 	c := StepChange{Step: s, ID: s.StepID}
 	changed := map[resource.ID]bool{}
 	for _, r := range s.Resources {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -64,14 +64,14 @@ func present(values ...string) resource.Observed {
 // may require a restart.
 func runs() resource.Observed { return present("active", "active", "enabled", "enabled") }
 
-func upToDate() plan.Observation {
-	return plan.Observation{Resources: map[string]resource.Observed{"unit a.service": runs()}}
+func upToDate() resource.Observation {
+	return resource.Observation{Resources: map[string]resource.Observed{"unit a.service": runs()}}
 }
 
 // bare returns the observation of a fresh host.
-func bare() plan.Observation {
+func bare() resource.Observation {
 	absent := resource.Observed{State: resource.Absent}
-	return plan.Observation{
+	return resource.Observation{
 		Resources: map[string]resource.Observed{"sysctl a.b": present("value", "0"), "file /etc/a.conf": absent,
 			"file /etc/token": absent, "unit a.service": absent},
 		Unhealthy: map[string]string{"unit-active a.service": "systemd knows no unit a.service"},
@@ -87,7 +87,7 @@ func edited() resource.Observed {
 }
 
 type world struct {
-	observed map[string]plan.Observation
+	observed map[string]resource.Observation
 	missing  map[string]string
 	problems []plan.Finding
 	replaces resource.ID // a resource that the first step replaces (Step.Replaces)
@@ -110,7 +110,7 @@ func (w world) plan(t *testing.T) *plan.Plan {
 }
 
 // compared compares each host's steps with its observation.
-func compared(steps []plan.Step, observed map[string]plan.Observation) map[string]plan.Difference {
+func compared(steps []plan.Step, observed map[string]resource.Observation) map[string]plan.Difference {
 	var all plan.Comparison
 	found := map[string]plan.Difference{}
 	for host, o := range observed {
@@ -120,7 +120,7 @@ func compared(steps []plan.Step, observed map[string]plan.Observation) map[strin
 	return found
 }
 
-func with(o plan.Observation, name string, seen resource.Observed) plan.Observation {
+func with(o resource.Observation, name string, seen resource.Observed) resource.Observation {
 	o.Resources[name] = seen
 	return o
 }
@@ -146,24 +146,24 @@ func worlds() map[string]world {
 	otherToken := present("type", "file", "mode", "0644", "owner", "root:root", "digest",
 		resource.DigestOf([]byte("old "+secret)))
 	return map[string]world{
-		"install": {observed: map[string]plan.Observation{"m1": bare(), "m2": bare(), "m3": bare()}},
-		"drift":   {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()}},
-		"nothing": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": upToDate(),
+		"install": {observed: map[string]resource.Observation{"m1": bare(), "m2": bare(), "m3": bare()}},
+		"drift":   {observed: map[string]resource.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()}},
+		"nothing": {observed: map[string]resource.Observation{"m1": upToDate(), "m2": upToDate(),
 			"m3": upToDate()}},
-		"trouble": {observed: map[string]plan.Observation{"m1": odd, "m2": blocked},
+		"trouble": {observed: map[string]resource.Observation{"m1": odd, "m2": blocked},
 			missing: map[string]string{"m3": "m3: connecting: no route to host"},
 			problems: []plan.Finding{
 				{Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
 				{Host: "m2", Message: "its clock is off", Remedy: "Set it", Blocks: true},
 				{Message: "m9 is left as it is", Remedy: "Reset it"}, {Host: "m1", Message: "it is a container"},
 			}},
-		"refused": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
+		"refused": {observed: map[string]resource.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
 			problems: []plan.Finding{refused}},
-		"overridden": {observed: map[string]plan.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
+		"overridden": {observed: map[string]resource.Observation{"m1": upToDate(), "m2": drifted, "m3": upToDate()},
 			problems: []plan.Finding{refused.Override()}},
-		"unwell": {observed: map[string]plan.Observation{"m1": unhealthy, "m2": noted,
+		"unwell": {observed: map[string]resource.Observation{"m1": unhealthy, "m2": noted,
 			"m3": with(upToDate(), "unit a.service", pending)}},
-		"secret": {observed: map[string]plan.Observation{"m1": with(upToDate(), "file /etc/token", otherToken),
+		"secret": {observed: map[string]resource.Observation{"m1": with(upToDate(), "file /etc/token", otherToken),
 			"m2": upToDate(), "m3": upToDate()}},
 	}
 }
@@ -211,14 +211,14 @@ func TestText(t *testing.T) {
 
 // Warnings describe the actual effect of a change, which is not always a restart.
 func TestLookTwice(t *testing.T) {
-	s := plan.Step{StepID: id("m1", "drain m3"), Resources: []resource.Resource{kubenode.Drain{Node: "m3"}}}
-	drain := present().WithDetails(kubenode.DrainDetails{
-		Pods:    []kubenode.PodToEvict{{Name: "default/a", EmptyDir: true}, {Name: "default/b", Unmanaged: true}},
+	s := plan.Step{StepID: id("m1", "drain m3"), Resources: []resource.Resource{drain.Drain{Node: "m3"}}}
+	drain := present().WithDetails(drain.Details{
+		Pods:    []drain.PodToEvict{{Name: "default/a", EmptyDir: true}, {Name: "default/b", Unmanaged: true}},
 		Budgets: map[string]string{"default/web": "needs 2 healthy Pods and has 2"},
 	})
-	observed := plan.Observation{Resources: map[string]resource.Observed{"drain m3": drain}}
+	observed := resource.Observation{Resources: map[string]resource.Observed{"drain m3": drain}}
 	p, err := plan.Make(plan.Input{Steps: []plan.Step{s}, Hosts: []string{"m1"}, Found: compared([]plan.Step{s},
-		map[string]plan.Observation{"m1": observed})})
+		map[string]resource.Observation{"m1": observed})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +259,7 @@ func TestWarningsInColor(t *testing.T) {
 			change("unit", "kubelet.service", plan.Update, resource.Change{What: "restart", Disturbs: true}),
 		}})
 	}
-	drain := kubenode.Drain{Node: "w1"}
+	evict := drain.Drain{Node: "w1"}
 	steps = append(steps,
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "no longer wanted")}, Changes: []plan.ResourceChange{
 			change("unit-stopped", "haproxy.service", plan.Update, resource.Change{What: "state", Old: "active",
@@ -267,7 +267,7 @@ func TestWarningsInColor(t *testing.T) {
 			change("static-pods-gone", "kube-apiserver,kube-scheduler", plan.Update,
 				resource.Change{What: "kube-apiserver", Old: "active", New: "inactive", Disturbs: true}),
 		}},
-		plan.StepChange{Step: plan.Step{StepID: id("c1", "drain w1"), Resources: []resource.Resource{drain}},
+		plan.StepChange{Step: plan.Step{StepID: id("c1", "drain w1"), Resources: []resource.Resource{evict}},
 			Changes: []plan.ResourceChange{
 				change("drain", "w1", plan.Update, resource.Change{What: "data in emptyDir volumes", Old: "of a/b",
 					New: "lost", Disturbs: true}),
@@ -275,7 +275,7 @@ func TestWarningsInColor(t *testing.T) {
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "reset")},
 			Changes: []plan.ResourceChange{change("host", "w1", plan.Remove, resource.Change{Disturbs: true})}},
 		plan.StepChange{Step: plan.Step{StepID: id("c1", "node w1 leaves"),
-			Resources: []resource.Resource{kubenode.Absent{Name: "w1"}}}, Changes: []plan.ResourceChange{
+			Resources: []resource.Resource{drain.NodeAbsent{Name: "w1"}}}, Changes: []plan.ResourceChange{
 			change("node-absent", "w1", plan.Update, resource.Change{What: "registered", Old: "yes", New: "no",
 				Disturbs: true}),
 		}},
@@ -414,7 +414,7 @@ func TestTriggers(t *testing.T) {
 	both := with(with(upToDate(), "file /etc/a.conf", edited()), "unit a.service", pending)
 	for _, c := range []struct {
 		name     string
-		observed plan.Observation
+		observed resource.Observation
 		want     string
 	}{
 		{"nothing changes", upToDate(), ""},
@@ -428,7 +428,7 @@ func TestTriggers(t *testing.T) {
 		{"the file is unknown", with(upToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
 			""},
 	} {
-		p := world{observed: map[string]plan.Observation{"m1": c.observed}}.plan(t)
+		p := world{observed: map[string]resource.Observation{"m1": c.observed}}.plan(t)
 		if got := strings.Join(changesTo(p, id("m1", "service"), unit.ID()), "; "); got != c.want {
 			t.Errorf("%s: the unit's changes = %q, want %q", c.name, got, c.want)
 		}
@@ -444,7 +444,7 @@ func TestTriggerThatMeansNothing(t *testing.T) {
 	s := steps()[:2]
 	s[1].Resources = []resource.Resource{config, quiet{unit}}
 	p, err := plan.Make(plan.Input{Steps: s, Groups: members, Hosts: []string{"m1"},
-		Found: compared(s, map[string]plan.Observation{"m1": with(upToDate(), "file /etc/a.conf", edited())})})
+		Found: compared(s, map[string]resource.Observation{"m1": with(upToDate(), "file /etc/a.conf", edited())})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -556,7 +556,7 @@ func TestOverride(t *testing.T) {
 		t.Errorf("%+v becomes %+v", refused, got)
 	}
 	of := func(problems ...plan.Finding) *plan.Plan {
-		return world{observed: map[string]plan.Observation{"m1": upToDate(), "m2": upToDate(),
+		return world{observed: map[string]resource.Observation{"m1": upToDate(), "m2": upToDate(),
 			"m3": upToDate()}, problems: problems}.plan(t)
 	}
 	if p := of(careful, refused); !p.Blocked() || len(p.Overridden()) > 0 || p.BlockedHosts()[""] == "" {
@@ -629,7 +629,7 @@ func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
 		Resources: []resource.Resource{systemd.Unit{Name: "kubelet.service", Active: true}}}}
 	for state, first := range map[string]bool{"activating": true, "active": false} {
 		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
-			Found: compared(steps, map[string]plan.Observation{"m1": {
+			Found: compared(steps, map[string]resource.Observation{"m1": {
 				Resources: map[string]resource.Observed{"unit kubelet.service": present("active", state)},
 				Removals:  []resource.ID{{Kind: "file", Name: "/etc/default/kubelet"}}}})})
 		if err != nil {
@@ -644,7 +644,7 @@ func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
 func TestWarningOfResource(t *testing.T) {
 	seen := with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Absent,
 		Warning: "mind it", Remedy: "Do"})
-	p := world{observed: map[string]plan.Observation{"m2": seen}}.plan(t)
+	p := world{observed: map[string]resource.Observation{"m2": seen}}.plan(t)
 	var text strings.Builder
 	if err := p.Text(&text, plan.TextOptions{}); err != nil || !strings.Contains(text.String(), "m2: mind it") {
 		t.Errorf("%v: the plan lacks the warning:\n%s", err, &text)

@@ -7,7 +7,7 @@ import (
 )
 
 // predictRestarts adds to the steps of a host the restarts that follow when other steps rewrite a process's files.
-func predictRestarts(steps []StepChange, all Observation) {
+func predictRestarts(steps []StepChange, all resource.Observation) {
 	rewritten := map[resource.ID]bool{}
 	for _, s := range steps {
 		for _, r := range s.Changes {

@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -1136,7 +1136,7 @@ func TestCure(t *testing.T) {
 				begins, start := 0, time.Now()
 				l := lab{apply: func(context.Context, plan.StepID) error { begins++; return nil }}
 				l.step(plan.Step{StepID: id("m1", "a"),
-					Health: plan.Health{Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}}}}, adds)
+					Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}}}}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
 					if time.Since(start) >= c.healthyAt || c.cured && begins == 2 {
 						return nil, nil

@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
@@ -37,8 +36,8 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 			wanted[each.ID()] = true
 		}
 	}
-	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
-	found := make([]plan.Observation, len(steps))
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	found := make([]resource.Observation, len(steps))
 	looking, lookingCtx := errgroup.WithContext(ctx)
 	looking.SetLimit(observers)
 	for i, s := range steps {
@@ -64,8 +63,8 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 }
 
 // observeStep observes the resources of a step in order, and then runs its probes.
-func (a *server) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (plan.Observation, error) {
-	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+func (a *server) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (resource.Observation, error) {
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
 	for _, each := range s.resources {
 		if ctx.Err() != nil {
 			return o, ctx.Err()

@@ -8,9 +8,10 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -40,11 +41,11 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 		config,
 		unit,
 		systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{config.ID(), unit.ID()}},
-		container.PodRestart{
+		staticpod.Restart{
 			Name: "etcd", Manifest: "/etc/kubernetes/manifests/etcd.yaml",
 			RestartOn: []resource.ID{config.ID()},
 		},
-		container.PodNetwork{Links: []string{"cni0"}},
+		podnetwork.PodNetwork{Links: []string{"cni0"}},
 	}
 }
 

@@ -32,12 +32,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -220,7 +222,7 @@ func mustApply(t *testing.T, c *agent.Client, s plan.Step) (changed []string) {
 	return changed
 }
 
-func observe(t *testing.T, c *agent.Client, steps ...plan.Step) plan.Observation {
+func observe(t *testing.T, c *agent.Client, steps ...plan.Step) resource.Observation {
 	t.Helper()
 	o, err := c.Observe(t.Context(), steps)
 	if err != nil {
@@ -433,7 +435,7 @@ func TestPodsGoFirst(t *testing.T) {
 	unit := h.file("/etc/systemd/system/k.service", "[Service]\n")
 	c := h.session(t)
 	mustApply(t, c, plan.Step{StepID: plan.StepID{Host: "m", Name: "runtime"},
-		Resources: []resource.Resource{h.file("/etc/r", "r\n"), container.PodNetwork{Links: []string{"cni0"}}, pods}})
+		Resources: []resource.Resource{h.file("/etc/r", "r\n"), podnetwork.PodNetwork{Links: []string{"cni0"}}, pods}})
 	mustApply(t, c, plan.Step{StepID: plan.StepID{Host: "m", Name: "kubelet"}, Resources: []resource.Resource{
 		files.Directory{Path: "/var/lib/k", Purge: true}, unit, systemd.Unit{Name: "k.service", Active: true,
 			Enabled: true}}})
@@ -594,7 +596,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	}
 	steps := func(conf string) plan.Step {
 		f, m := h.file("/etc/kubernetes/x.conf", conf), h.file("/etc/kubernetes/manifests/x.yaml", "the manifest\n")
-		return step(f, container.PodRestart{Name: "x", Manifest: m.Path,
+		return step(f, staticpod.Restart{Name: "x", Manifest: m.Path,
 			RestartOn: []resource.ID{f.ID()}}, m)
 	}
 	c := h.session(t)
@@ -912,7 +914,7 @@ func TestFinishWhatWaits(t *testing.T) {
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {nodeName: m4, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
 	c := h.session(t)
-	d := kubenode.Drain{API: kubeapi.API{Servers: []string{a.Address}}, Node: "m4"}
+	d := drain.Drain{API: kubeapi.API{Servers: []string{a.Address}}, Node: "m4"}
 	waits := false
 	err := c.Apply(t.Context(), step(d), func(p protocol.Progress) {
 		if p.Phase == protocol.At && !waits {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -29,7 +30,7 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		if len(complaints) > 0 {
 			d.Kernel[h.Name] = complaints
 		}
-		if why := v.found[h.Name].Failed[kernel.DropRulesReport{}.ID().String()]; why != "" {
+		if why := v.found[h.Name].Failed[firewall.DropRulesReport{}.ID().String()]; why != "" {
 			d.addUnknown(h.Name, "firewall rules", why)
 		}
 		w.slowSyncs[h.Name], w.dropRules[h.Name] = v.slowSyncs(h), v.dropRules(h)

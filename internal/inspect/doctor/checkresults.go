@@ -21,9 +21,9 @@ import (
 	"github.com/kubewright/kubewright/internal/config/sizing"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // Names of the checks. Diagnosis rules refer to checks by name.
@@ -514,7 +514,7 @@ func kindOf(r resource.ID) plan.Kind {
 		return plan.KindSwap
 	case kernel.Module{}.ID().Kind, kernel.Sysctl{}.ID().Kind:
 		return plan.KindKernel
-	case container.ManifestCopiesKind:
+	case staticpod.ManifestCopiesKind:
 		return plan.KindManifest
 	}
 	return ""

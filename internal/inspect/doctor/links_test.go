@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 )
@@ -65,7 +66,7 @@ func TestLinksNeedEvidence(t *testing.T) {
 	}
 	const slow, oom = "the disk of etcd is slow", "the kernel ran out of memory, or stalls"
 	const byHand = "something was changed by hand, or is not as it was"
-	const firewall = "a firewall keeps Pods from other nodes"
+	const blocked = "a firewall keeps Pods from other nodes"
 	const overlaps = "a host's network overlaps the cluster's"
 	timeout := []plan.Finding{failure("", "cp1", "the etcd member is unhealthy: context deadline exceeded")}
 	crash := []plan.Finding{failure("", "cp1", "kube-controller-manager: container x exited with code 137")}
@@ -93,11 +94,11 @@ func TestLinksNeedEvidence(t *testing.T) {
 			[]string{"observed: " + byHand + " [w1]", "1 unknown"}},
 		{"lost packets", func(*measured) {}, lost, []string{"4 unknown"}},
 		{"lost packets and a rule", func(m *measured) {
-			m.report("w2", kernel.DropRulesReport{}, []string{"table inet site, chain in: udp dport 8472 drop"})
-		}, lost, []string{firewall + " [w2] explains 4", "0 unknown"}},
+			m.report("w2", firewall.DropRulesReport{}, []string{"table inet site, chain in: udp dport 8472 drop"})
+		}, lost, []string{blocked + " [w2] explains 4", "0 unknown"}},
 		{"a rejected connection", func(*measured) {}, []plan.Finding{failure(plan.KindPodFirewall, "w1",
 			"Pods on this node cannot reach Pods on w2 (a/b, 10.244.4.2:53): rejected by 10.0.0.1 (x)"), lost[1]},
-			[]string{firewall + " [w1] explains 1", "0 unknown"}},
+			[]string{blocked + " [w1] explains 1", "0 unknown"}},
 		{"lost direct routes", func(*measured) {}, append(slices.Clone(lost), failure(plan.KindPodRoute, "w2",
 			"flannel's direct routes to the Pods on other nodes are missing")),
 			[]string{"flannel's direct routes are missing [w2] explains 4", "0 unknown"}},

@@ -7,8 +7,9 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // A rule detects one known cause of cluster failures.
@@ -55,7 +56,7 @@ func (v *surveyResult) isEtcdHost() link {
 }
 
 func dropsForwarded(d Drift) bool {
-	return strings.HasPrefix(d.Resource, kernel.Forwarding{}.ID().Kind+" ")
+	return strings.HasPrefix(d.Resource, firewall.Forwarding{}.ID().Kind+" ")
 }
 
 func bypassesServices(d Drift) bool {
@@ -209,7 +210,7 @@ func nodeRules(s status.Status) []rule {
 			evidence: anyOf(drifted(func(d Drift) bool { return d.Kind == plan.KindNoImage }),
 				ofKind(plan.KindPodImage),
 				quoting(`ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|failed to pull`)),
-			explains: both(hostSays(regexp.QuoteMeta(container.MaybeNoImage)),
+			explains: both(hostSays(regexp.QuoteMeta(staticpod.MaybeNoImage)),
 				either(namesProgram, evidenceSays(`: missing$`))),
 			remedy: "Check the image name and that the registry is reachable (\"crictl pull\" on the host). " +
 				"\"kubewright apply\" restores the images of the cluster's own components",

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -48,7 +49,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 			ends[peer] = true
 		}
 	}
-	rules := kernel.DropRulesReport{Ports: []int{c.Network.Flannel.Port}}
+	rules := firewall.DropRulesReport{Ports: []int{c.Network.Flannel.Port}}
 	if c.Network.Plugin != v1alpha1.Flannel {
 		rules.Ports = []int{calicoVXLANPort}
 	}
@@ -82,7 +83,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 // dropRules describes the firewall rules of a host that block Pod traffic.
 func (v *surveyResult) dropRules(h v1alpha1.Host) []string {
 	var rules []string
-	_ = v.found[h.Name].Get(kernel.DropRulesReport{}.ID(), &rules) // diagnosis reports the error
+	_ = v.found[h.Name].Get(firewall.DropRulesReport{}.ID(), &rules) // diagnosis reports the error
 	for i, rule := range rules {
 		rules[i] = "a firewall rule blocks Pod traffic: " + rule
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -114,8 +113,8 @@ func (v *statusData) program(host, name string) ProgramStatus {
 	if why := v.unreachable(host); why != "" {
 		return ProgramStatus{State: Unknown, Why: why}
 	}
-	var pods []container.StaticPodFound
-	if why := v.found[host].Get(container.StaticPodsReport{}.ID(), &pods); why != "" {
+	var pods []staticpod.Found
+	if why := v.found[host].Get(staticpod.Report{}.ID(), &pods); why != "" {
 		return ProgramStatus{State: Unknown, Why: why}
 	}
 	for _, p := range pods {

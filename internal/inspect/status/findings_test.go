@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // The tests of doctor read these golden files, so that its rules are checked against the findings that status really
@@ -37,7 +37,7 @@ func TestFindingsForDoctor(t *testing.T) {
 			w.stopAPI()
 		},
 		"no-containers": func(w *world) {
-			w.pods["cp2"][2].Unhealthy = "no container of kube-scheduler was started yet; " + container.MaybeNoImage
+			w.pods["cp2"][2].Unhealthy = "no container of kube-scheduler was started yet; " + staticpod.MaybeNoImage
 		},
 		"stale-data":   func(w *world) { w.withStaleData("old") },
 		"pod-firewall": missed(map[string][]TargetKind{"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}}),

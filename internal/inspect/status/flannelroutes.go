@@ -3,16 +3,16 @@ package status
 import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 const restoreRoutes = `Run "kubewright apply" to restart flannel, which restores the routes`
 
 // routeCounts returns the number of flannel's routes on a node. It is empty unless flannel uses direct routing and has
 // started on the node.
-func (v *statusData) routeCounts(node string) (counts kubenode.RouteCounts) {
+func (v *statusData) routeCounts(node string) (counts podnetwork.RouteCounts) {
 	if v.hosts[node].Kubernetes.Flannel {
-		_ = v.found[node].Get(kubenode.FlannelRoutesReport{}.ID(), &counts) // usually not requested
+		_ = v.found[node].Get(podnetwork.FlannelRoutesReport{}.ID(), &counts) // usually not requested
 	}
 	return counts
 }

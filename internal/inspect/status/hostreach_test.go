@@ -8,17 +8,16 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // editProbe changes the recorded probe results of a node.
-func (w *world) editProbe(t *testing.T, node string, edit func(*container.PodReachFound)) {
+func (w *world) editProbe(t *testing.T, node string, edit func(*podnetwork.PodReachFound)) {
 	t.Helper()
-	var found container.PodReachFound
-	id, f := container.PodReachReport{}.ID(), w.probes.found[node]
+	var found podnetwork.PodReachFound
+	id, f := podnetwork.PodReachReport{}.ID(), w.probes.found[node]
 	if why := f.Get(id, &found); why != "" {
 		t.Fatal(why)
 	}
@@ -67,7 +66,7 @@ func TestHostReach(t *testing.T) {
 				t.Errorf("a worker probes %v from its host", got)
 			}
 			w.probeFrom("kube-system", map[string][]TargetKind{"w1": c.fromPods})
-			w.editProbe(t, "cp1", func(found *container.PodReachFound) {
+			w.editProbe(t, "cp1", func(found *podnetwork.PodReachFound) {
 				for _, to := range w.hostTargets("cp1") {
 					r := measure.Reached{Target: to.Target}
 					if to.node == "w2" {
@@ -122,7 +121,7 @@ func TestDualStackProbe(t *testing.T) {
 	if got := w.podNetwork().Text(); got != text {
 		t.Errorf("got %q; want %q", got, text)
 	}
-	w.editProbe(t, "w1", func(found *container.PodReachFound) {
+	w.editProbe(t, "w1", func(found *podnetwork.PodReachFound) {
 		last := &found.Reached[len(found.Reached)-1]
 		last.Obstacle, last.Why = measure.NoAnswer, "no response"
 	})
@@ -135,7 +134,7 @@ func TestLostDirectRoutes(t *testing.T) {
 		h := w.hosts[name]
 		h.Kubernetes.Flannel = true
 		var found resource.Found
-		found.Add(kubenode.FlannelRoutesReport{}.ID(), kubenode.RouteCounts{{Direct: direct}}, nil)
+		found.Add(podnetwork.FlannelRoutesReport{}.ID(), podnetwork.RouteCounts{{Direct: direct}}, nil)
 		w.hosts[name], w.found[name] = h, found
 	}
 	var f findingList

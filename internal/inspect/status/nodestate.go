@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // addNodeStateFindings reports damage to the state that nodes keep on disk: the runtime's store, images, the kubelet's
@@ -37,8 +37,8 @@ func (v *statusData) addNodeStateFindings(f *findingList) {
 				"the kubelet cannot start with damaged state files: "+files,
 				`Run "kubewright apply" to set them aside`)
 		}
-		var leases kubenode.LeaseFaults
-		if v.found[h.Name].Get(kubenode.LeasesReport{}.ID(), &leases) == "" {
+		var leases podnetwork.LeaseFaults
+		if v.found[h.Name].Get(podnetwork.AddressLeasesReport{}.ID(), &leases) == "" {
 			causes.addLeaseFindings(h.Name, leases)
 		}
 	}
@@ -47,7 +47,7 @@ func (v *statusData) addNodeStateFindings(f *findingList) {
 }
 
 // addLeaseFindings reports a node's leaked and lost address leases. Duplicate addresses are reported from the API.
-func (f *findingList) addLeaseFindings(host string, leases kubenode.LeaseFaults) {
+func (f *findingList) addLeaseFindings(host string, leases podnetwork.LeaseFaults) {
 	const free = `Run "kubewright apply" to free the leases`
 	leaked := "Pod sandboxes that do not exist hold " + words.Count(len(leases.Leaked), "address lease")
 	if leases.Exhausted.IsValid() {

@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // podProbes holds the raw results of probing the Pod network.
@@ -65,7 +65,7 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		if !asked[name] {
 			return
 		}
-		report := container.PodReachReport{Restricted: v.probes.targets.Restricted}
+		report := podnetwork.PodReachReport{Restricted: v.probes.targets.Restricted}
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 func podOn(name, node string, at ...string) kubeapi.PodTarget {
@@ -37,7 +37,7 @@ func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
 	w.probes.nodes, w.probes.found = nil, map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
 		w.probes.nodes = append(w.probes.nodes, h.Name)
-		var found container.PodReachFound
+		var found podnetwork.PodReachFound
 		if missed, has := pods[h.Name]; has {
 			found.Namespace, found.Pod = namespace, "pod-on-"+h.Name
 			for _, t := range w.podTargets(h.Name) {
@@ -49,7 +49,7 @@ func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
 			}
 		}
 		var f resource.Found
-		f.Add(container.PodReachReport{}.ID(), found, nil)
+		f.Add(podnetwork.PodReachReport{}.ID(), found, nil)
 		w.probes.found[h.Name] = f
 	}
 }
@@ -170,7 +170,7 @@ func TestAwaitPods(t *testing.T) {
 		t.Skip("slow")
 	}
 	const broken = "n150"
-	id := container.PodReachReport{}.ID()
+	id := podnetwork.PodReachReport{}.ID()
 	unreachable := func(w *world) { w.probes = podProbes{why: "no API server is ready"} }
 	lost := func(w *world) {
 		var f resource.Found
@@ -179,11 +179,11 @@ func TestAwaitPods(t *testing.T) {
 	}
 	empty := func(w *world) {
 		var f resource.Found
-		f.Add(id, container.PodReachFound{}, nil)
+		f.Add(id, podnetwork.PodReachFound{}, nil)
 		w.probes.found[broken] = f
 	}
 	rejected := func(w *world) {
-		var found container.PodReachFound
+		var found podnetwork.PodReachFound
 		f := w.probes.found[broken]
 		f.Get(id, &found)
 		for i, r := range found.Reached {
@@ -314,8 +314,8 @@ func TestPodNetworkStatus(t *testing.T) {
 	// A missing route is distinguished from a firewall.
 	w := newWorld(t)
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget}})
-	var found container.PodReachFound
-	id := container.PodReachReport{}.ID()
+	var found podnetwork.PodReachFound
+	id := podnetwork.PodReachReport{}.ID()
 	if why := w.probes.found["w1"].Get(id, &found); why != "" {
 		t.Fatal(why)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
 // PodNetworkStatus describes what Pods can reach, probed from the network namespace of a Pod on each node.
@@ -183,8 +183,8 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	var ipv4, ipv6 bool
 	for _, name := range v.probes.nodes {
 		n := NodeReachStatus{Node: name, State: Unknown}
-		var found container.PodReachFound
-		n.Why = v.probes.found[name].Get(container.PodReachReport{}.ID(), &found)
+		var found podnetwork.PodReachFound
+		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}.ID(), &found)
 		if n.Why == "" && found.Pod == "" {
 			n.empty = true
 			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"

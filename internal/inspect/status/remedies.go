@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -22,9 +22,9 @@ func (v *statusData) probeRemedy(host string, probes ...resource.Probe) string {
 }
 
 // staticPods returns the static Pods of a host, or none if they are unknown. Other findings report that error.
-func (v *statusData) staticPods(host string) []container.StaticPodFound {
-	var pods []container.StaticPodFound
-	_ = v.found[host].Get(container.StaticPodsReport{}.ID(), &pods)
+func (v *statusData) staticPods(host string) []staticpod.Found {
+	var pods []staticpod.Found
+	_ = v.found[host].Get(staticpod.Report{}.ID(), &pods)
 	return pods
 }
 
@@ -36,7 +36,7 @@ func (v *statusData) podRemedy(host, name string) string {
 	}
 	for _, p := range v.staticPods(host) {
 		if p.Name == name && !p.Copy && p.Unhealthy != "" {
-			return resource.EscalationOf(container.StaticPodRuns{Name: name}, p.Unhealthy).Remedy() + "; " + log
+			return resource.EscalationOf(staticpod.Runs{Name: name}, p.Unhealthy).Remedy() + "; " + log
 		}
 	}
 	_, probes := v.all.Health(v.cluster, *v.cluster.Host(host))

@@ -24,10 +24,10 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -144,7 +144,7 @@ func TestSecondManifests(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.pods["cp1"] = append(w.pods["cp1"],
-			container.StaticPodFound{Name: "p", File: "p.yaml.bak", Copy: true, Ours: c.ours})
+			staticpod.Found{Name: "p", File: "p.yaml.bak", Copy: true, Ours: c.ours})
 		s := w.look()
 		if s.Healthy == c.ours || len(s.Findings) != 1 || string(s.Findings[0].Severity) != c.severe ||
 			s.Findings[0].Remedy != c.remedy {
@@ -159,7 +159,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	w := newWorld(t)
 	w.look()
 	var f resource.Found
-	f.Add(container.StaticPodsReport{}.ID(), nil, errors.New("the runtime does not answer"))
+	f.Add(staticpod.Report{}.ID(), nil, errors.New("the runtime does not answer"))
 	f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), w.cluster.Hosts[0]).ID(), nil, errors.New("no certificate"))
 	f.Add(credential.CertificatesReport{}.ID(), nil, errors.New("a disk hangs"))
 	w.found["cp1"] = f

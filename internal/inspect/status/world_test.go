@@ -15,11 +15,11 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 var statusNow = inspecttest.Now()
@@ -30,7 +30,7 @@ type world struct {
 	nodes    []kubenode.NodeFound
 	requests []kubeapi.RequestFound
 	space    kubenode.Capacity
-	pods     map[string][]container.StaticPodFound
+	pods     map[string][]staticpod.Found
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
 	checked  checkResults
@@ -47,7 +47,7 @@ func newWorld(t *testing.T) *world {
 			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, apiHost: "cp1",
 			addons: map[string]string{}, all: all.Declared(),
 		},
-		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
+		pods: map[string][]staticpod.Found{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
 		saved: etcdmember.BackupsFound{Told: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
 			{Time: statusNow.Add(-12 * time.Minute)}, {Time: statusNow.AddDate(0, 0, -3),
@@ -68,10 +68,10 @@ func newWorld(t *testing.T) *world {
 		}
 		if plane {
 			for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
-				w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: name, Image: "registry.k8s.io/" +
+				w.pods[h.Name] = append(w.pods[h.Name], staticpod.Found{Name: name, Image: "registry.k8s.io/" +
 					name + ":v1.37.1"})
 			}
-			w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: "etcd",
+			w.pods[h.Name] = append(w.pods[h.Name], staticpod.Found{Name: "etcd",
 				Image: "registry.k8s.io/etcd:3.7.3"})
 			w.members[h.Name] = etcd.Status{ID: members[i].ID, Version: "3.7.3", Leader: "a1", Size: 25 << 20,
 				Quota: 8 << 30, Members: members}
@@ -111,7 +111,7 @@ func (w *world) look() Status {
 		var f resource.Found
 		f.Add(credential.CertificatesReport{}.ID(), w.certs[h.Name], nil)
 		if pods := w.pods[h.Name]; pods != nil {
-			f.Add(container.StaticPodsReport{}.ID(), pods, nil)
+			f.Add(staticpod.Report{}.ID(), pods, nil)
 			f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), h).ID(), w.members[h.Name], nil)
 			f.Add(backups.Report(w.cluster).ID(), w.saved, nil)
 		}

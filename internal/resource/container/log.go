@@ -11,9 +11,9 @@ import (
 // Kubernetes binaries print their whole usage text when given an unknown flag.
 const logTail = 16 << 10
 
-// exitLogLines returns the lines at the end of a container's log that explain why it exited. It returns nil if the log
+// ExitLogLines returns the lines at the end of a container's log that explain why it exited. It returns nil if the log
 // is unreadable, since logs are rotated and are deleted with their containers.
-func exitLogLines(env *resource.Env, path string) []string {
+func ExitLogLines(env *resource.Env, path string) []string {
 	all, _, err := readContainerLog(env, path, 0, logTail)
 	if err != nil {
 		return nil

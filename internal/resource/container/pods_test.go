@@ -57,8 +57,7 @@ func removes(env *resource.Env, tasks ...string) hosttest.Program {
 }
 
 func TestPodScenarios(t *testing.T) {
-	resourcetest.TryScenarios(t, kinds.Decode, []resourcetest.Scenario{{Name: "no pods", Resource: pods},
-		{Name: "no Pod network", Resource: podNetwork}})
+	resourcetest.TryScenarios(t, kinds.Decode, []resourcetest.Scenario{{Name: "no pods", Resource: pods}})
 }
 
 func TestPodsGo(t *testing.T) {

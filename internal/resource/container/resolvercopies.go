@@ -39,11 +39,11 @@ func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri
 	pods, _ := env.CRI.Pods(ctx,
 		map[string]string{"k8s-app": "kube-dns", "io.kubernetes.pod.namespace": "kube-system"})
 	return slices.DeleteFunc(pods, func(pod *cri.PodSandbox) bool {
-		c, _ := runningIn(ctx, env, pod)
+		c, _ := RunningIn(ctx, env, pod)
 		if c == nil {
 			return true
 		}
-		p, found := resource.ContainerProcess(env, c.id)
+		p, found := resource.ContainerProcess(env, c.ID)
 		if !found {
 			return true
 		}
@@ -114,7 +114,7 @@ func awaitNewSandbox(ctx context.Context, env *resource.Env, old *cri.PodSandbox
 	const uid = "io.kubernetes.pod.uid"
 	why, err := resource.Poll(ctx, env, time.Second, resandboxTime, func(ctx context.Context) (string, error) {
 		pods, _ := env.CRI.Pods(ctx, map[string]string{uid: old.GetLabels()[uid]})
-		if c, _ := runningIn(ctx, env, pods...); c != nil && c.pod.GetId() != old.GetId() {
+		if c, _ := RunningIn(ctx, env, pods...); c != nil && c.Pod.GetId() != old.GetId() {
 			return "", nil
 		}
 		return "the kubelet has not started " + old.GetMetadata().GetName() + " again", nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -55,10 +56,10 @@ func TestRootMoves(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)
 			m.SetProgram("crictl", removes(env, "a", "b"))
-			m.SetProgram("du", prints(c.size+"\t/old/.\n"))
+			m.SetProgram("du", hosttest.Prints(c.size+"\t/old/.\n"))
 			env.Measure = fakeDisk{size: c.disk}
-			m.SetProgram("cp", prints(""))
-			m.SetProgram("sync", prints(""))
+			m.SetProgram("cp", hosttest.Prints(""))
+			m.SetProgram("sync", hosttest.Prints(""))
 			resourcetest.All(resourcetest.Write("/old/io.containerd.metadata.v1.bolt/meta.db", ""),
 				resourcetest.Write(c.to+"/lost+found/x", ""),
 				resourcetest.Write(container.ConfigPath, "# Kubewright wrote this\nroot = \"/old\"\n"))(t, m, env)

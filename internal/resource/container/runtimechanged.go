@@ -10,10 +10,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RuntimeChanged switches the kubelet to another container runtime, which must already be running. The new runtime does
+// RuntimeSwitch switches the kubelet to another container runtime, which must already be running. The new runtime does
 // not know the old runtime's containers, which would keep holding their ports and data. They are therefore stopped
 // before the kubelet's configuration is switched, so that no Pod runs twice wherever the switch is interrupted.
-type RuntimeChanged struct {
+type RuntimeSwitch struct {
 	// From and To are the names of the old and the new runtime.
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -24,10 +24,12 @@ type RuntimeChanged struct {
 }
 
 // ID returns the same ID on every host.
-func (RuntimeChanged) ID() resource.ID { return resource.ID{Kind: "runtime-change", Name: "kubelet"} }
+func (RuntimeSwitch) ID() resource.ID {
+	return resource.ID{Kind: "runtime-change", Name: "kubelet"}
+}
 
 // Observe returns the runtime in use in the value "runtime".
-func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+func (RuntimeSwitch) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	var failed error
 	name := InUse(func(path string) []byte {
 		content, err := resource.ReadIfExists(env, path)
@@ -38,7 +40,7 @@ func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Ob
 }
 
 // Diff reports the switch if the old runtime is still in use.
-func (r RuntimeChanged) Diff(o resource.Observed) []resource.Change {
+func (r RuntimeSwitch) Diff(o resource.Observed) []resource.Change {
 	if o.Value("runtime") != r.From {
 		return nil
 	}
@@ -47,7 +49,7 @@ func (r RuntimeChanged) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply removes the Pods and reconfigures the kubelet to start them with the new runtime.
-func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	from, to := facts.RuntimeNamed(r.From).Endpoint(), facts.RuntimeNamed(r.To).Endpoint()
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()

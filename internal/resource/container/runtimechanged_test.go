@@ -42,7 +42,7 @@ func TestRuntimeChanges(t *testing.T) {
 			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),
 				resourcetest.Write(config, "containerRuntimeEndpoint: "+dockerEndpoint+"\n"))(t, m, env)
 			err := resource.Ensure(t.Context(), env,
-				container.RuntimeChanged{From: "docker", To: "containerd", Pods: pods})
+				container.RuntimeSwitch{From: "docker", To: "containerd", Pods: pods})
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
@@ -75,9 +75,9 @@ func TestInUse(t *testing.T) {
 
 func TestImagesThatContainerdLacks(t *testing.T) {
 	m, env := podHost(t, nil)
-	m.SetProgram("docker", prints(`[{"RepoTags":["nginx:1"]},{"RepoTags":["team/app:2","r.example:5000/app:2"]},{},`+
+	m.SetProgram("docker", hosttest.Prints(`[{"RepoTags":["nginx:1"]},{"RepoTags":["team/app:2","r.example:5000/app:2"]},{},`+
 		`{"RepoDigests":["localhost/a@sha256:1"]},{"RepoTags":["registry.k8s.io/pause:3"]}]`))
-	m.SetProgram("ctr", prints("docker.io/team/app:2\n"))
+	m.SetProgram("ctr", hosttest.Prints("docker.io/team/app:2\n"))
 	o, err := container.ImagesCopied{Ctr: "ctr", Own: []string{"registry.k8s.io/pause:3"}}.Observe(t.Context(), env)
 	want := []string{"docker.io/library/nginx:1", "localhost/a@sha256:1", "r.example:5000/app:2"}
 	if got := slices.Sorted(maps.Keys(o.Values)); err != nil || !slices.Equal(got, want) {

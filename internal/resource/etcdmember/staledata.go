@@ -9,8 +9,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // StaleData stops a host's etcd and sets aside the data of a member that the cluster no longer lists. It renames the
@@ -73,7 +73,7 @@ func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 		return fmt.Errorf("stopping %s: %w", s.Pod, err)
 	}
 	// The Pod is stopped at once: whatever it would still write is stale.
-	stopped := container.StaticPodsGone{Names: []string{s.Pod}, Dir: s.ManifestDir, AtOnce: true}
+	stopped := staticpod.Stopped{Names: []string{s.Pod}, Dir: s.ManifestDir, AtOnce: true}
 	if err := resource.Ensure(ctx, env, stopped); err != nil {
 		return err
 	}

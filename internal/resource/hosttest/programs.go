@@ -27,3 +27,10 @@ func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output,
 	}
 	return program(ctx, c)
 }
+
+// Prints returns a program that prints text and succeeds.
+func Prints(text string) Program {
+	return func(context.Context, resource.Command) (resource.Output, error) {
+		return resource.Output{Stdout: text}, nil
+	}
+}

@@ -112,19 +112,6 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"mode: enforcing → permissive"}},
 	{Name: "no SELinux", Resource: kernel.SELinux{Mode: "permissive"},
 		Machine: resourcetest.Write("/etc/selinux/config", "SELINUX=enforcing\n")},
-	{Name: "firewalld", Resource: ports("firewalld"), Asks: true, Machine: resourcetest.OnMachine(firewalld),
-		Changes: []string{
-			"port 6443/tcp: closed → open", "port 2379-2380/tcp: open until a restart → open",
-			"protocol vrrp: closed → open",
-			"source 10.0.0.0/8: closed → open", "source 10.1.0.5: closed → open"}},
-	{Name: "ufw", Resource: ports("ufw"), Asks: true,
-		Machine: resourcetest.OnMachine(ufw), Changes: []string{
-			"port 6443/tcp: closed → open", "port 2379-2380/tcp: closed → open", "protocol vrrp: closed → open",
-			"source 10.0.0.0/8: closed → open", "forwarded-from 10.0.0.0/8: closed → open",
-			"forwarded-to 10.0.0.0/8: closed → open",
-			"source 10.1.0.5: closed → open", "forwarded-from 10.1.0.5: closed → open",
-			"forwarded-to 10.1.0.5: closed → open"}},
-	{Name: "no firewall", Resource: ports("ufw"), Asks: true},
 }
 
 func setenforce(_ *testing.T, m *hosttest.Machine, env *resource.Env) {

@@ -1,5 +1,5 @@
 // Package kernel provides resources for a machine's kernel settings, both now and at boot: sysctls, modules, swap,
-// hostname, SELinux and firewall. It also provides reports that take measurements and read the kernel log.
+// hostname and SELinux. It also provides reports that take measurements and read the kernel log.
 package kernel
 
 import (

@@ -10,8 +10,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
@@ -19,7 +21,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -53,8 +57,8 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 
 var probeKinds = kindsOf[resource.Probe](
 	reboot.Booted{}, kubenode.Rejoined{}, helm.Ready{},
-	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
-	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubenode.Ready{}, workload.Rollout{},
+	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, firewall.NftablesTables{},
+	container.RuntimeAnswers{}, staticpod.Runs{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
 	etcdmember.Healthy{}, objectset.Ready{},
 )
@@ -62,12 +66,12 @@ var probeKinds = kindsOf[resource.Probe](
 var reportKinds = kindsOf[resource.Report](
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
-	kernel.ConflictsReport{}, kernel.DropRulesReport{},
-	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
+	kernel.ConflictsReport{}, firewall.DropRulesReport{},
+	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
-	kubenode.DrainsReport{}, kubenode.EvictionsReport{}, helm.Report{},
+	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
-	kubenode.RuntimeUsersReport{}, kubenode.LeasesReport{}, kubenode.CapacityReport{}, kubenode.FlannelRoutesReport{},
+	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{}, podnetwork.FlannelRoutesReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},

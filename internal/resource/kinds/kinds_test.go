@@ -12,8 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -21,6 +23,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -59,16 +63,16 @@ func TestReportsTravel(t *testing.T) {
 	api := kubeapi.API{Servers: []string{"10.0.0.11:6443"}}
 	for _, r := range []resource.Report{
 		credential.CertificatesReport{}, files.ClusterFileReport{}, etcdmember.Report{URL: "https://127.0.0.1:2379"},
-		container.StaticPodsReport{}, kubenode.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
+		staticpod.Report{}, kubenode.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
 		container.LogsReport{Units: []string{"kubelet.service"}, Lines: 7},
 		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Lines: 7, Previous: true,
 			After: "c 1"}, kernel.SyncReport{Dir: "/var/lib/etcd", Limit: time.Second},
 		kernel.RoomReport{Dirs: []string{"/"}}, kernel.ListenersReport{},
 		kernel.NameServersReport{Servers: []string{"192.0.2.1"}},
 		kernel.PathsReport{To: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
-		kernel.DropRulesReport{Ranges: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Ports: []int{8472}},
+		firewall.DropRulesReport{Ranges: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Ports: []int{8472}},
 		kernel.ConflictsReport{Own: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
-		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Restricted: []string{"shop"},
+		kubeapi.PodTargetsReport{API: api}, podnetwork.PodReachReport{Restricted: []string{"shop"},
 			Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
 				Name: "a.", IPv6: true}}},
 	} {
@@ -98,9 +102,9 @@ func TestAPITravels(t *testing.T) {
 		objectset.Pruned{Pruner: objectset.Pruner{API: api, Planned: map[string]bool{}}},
 		kubenode.Node{API: api, Name: "m1", Labels: map[string]string{"a": "b"},
 			Taints: []kubenode.Taint{{Key: "a", Effect: "NoSchedule"}}},
-		kubenode.Drain{API: api, Node: "m1", Timeout: time.Minute},
-		kubenode.Cordon{API: api, Node: "m1", Cordoned: true},
-		kubenode.Absent{API: api, Name: "m1"},
+		drain.Drain{API: api, Node: "m1", Timeout: time.Minute},
+		drain.Cordon{API: api, Node: "m1", Cordoned: true},
+		drain.NodeAbsent{API: api, Name: "m1"},
 	} {
 		e, err := resource.Encode(r)
 		if err != nil {
@@ -113,7 +117,7 @@ func TestAPITravels(t *testing.T) {
 	for _, p := range []resource.Probe{
 		kubenode.Ready{API: api, Name: "m1"}, workload.Rollout{API: api, Kind: "Deployment", Namespace: "a",
 			Name: "b"},
-		systemd.HTTPAnswers{Name: "etcd", URL: "https://x", CA: "/ca"}, container.StaticPodRuns{Name: "etcd",
+		systemd.HTTPAnswers{Name: "etcd", URL: "https://x", CA: "/ca"}, staticpod.Runs{Name: "etcd",
 			Digest: "d"}, container.RuntimeAnswers{Name: "r", Socket: "unix:///s"},
 	} {
 		e, err := resource.EncodeProbe(p)
@@ -185,8 +189,8 @@ func TestRemembered(t *testing.T) {
 		want bool
 	}{
 		{kernel.Sysctl{}, true}, {files.File{}, true}, {systemd.UnitStopped{}, false}, {files.SetAside{}, false},
-		{container.StaticPodsGone{}, false},
-		{container.StaticPodStarted{}, false}, {kubenode.Cordon{}, false}, {kubeapi.Object{}, false},
+		{staticpod.Stopped{}, false},
+		{staticpod.Started{}, false}, {drain.Cordon{}, false}, {kubeapi.Object{}, false},
 	} {
 		if resource.Remembered(c.of) != c.want {
 			t.Errorf("%T is remembered: %t", c.of, !c.want)

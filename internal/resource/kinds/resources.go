@@ -12,8 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
@@ -22,7 +24,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -31,7 +35,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoFirst},
 		[]resource.Resource{
-			container.Pods{}, container.PodNetwork{},
+			container.Pods{}, podnetwork.PodNetwork{},
 		},
 	},
 	group{
@@ -41,17 +45,17 @@ var resourceKinds, resourceTraits = register(
 			files.OwnProgram{},
 			systemd.Unit{},
 			kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{},
-			kernel.Hostname{}, kernel.SELinux{}, kernel.FirewallPorts{}, kernel.Forwarding{},
-			kernel.FirewalldPolicy{},
+			kernel.Hostname{}, kernel.SELinux{}, firewall.Ports{}, firewall.Forwarding{},
+			firewall.FirewalldPolicy{},
 			ospackage.Packages{},
 			containerd.Images{},
 			docker.Images{},
 			collected.Images{},
-			container.Calico{},
+			podnetwork.Calico{},
 			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletCertificate{},
 			credential.KeyRecord{},
-			kubenode.PodRangeFile{},
+			podnetwork.PodRangeFile{},
 			etcdmember.BackupFetched{},
 		},
 	},
@@ -68,16 +72,16 @@ var resourceKinds, resourceTraits = register(
 			files.SetAside{}, files.Noticed{}, files.Required{},
 			systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, systemd.KubeletReconnected{},
 			mount.Required{},
-			kernel.LoopbackAddress{}, kernel.NftablesTables{}, kernel.ProxyARP{}, kernel.NetworkManagerReloaded{},
+			kernel.LoopbackAddress{}, firewall.NftablesTables{}, kernel.ProxyARP{}, kernel.NetworkManagerReloaded{},
 			crio.Images{},
-			container.PodRestart{}, container.HostsCopies{}, container.StaticPodStarted{}, container.ManifestCopies{},
-			container.PodRules{}, container.HostPorts{}, container.Relisted{}, container.HungPodRestarted{},
-			container.CalicoAddresses{}, container.ImagesCopied{}, container.RuntimeRestarted{},
-			container.BackOffEnded{},
+			staticpod.Restart{}, container.HostsCopies{}, staticpod.Started{}, staticpod.ManifestCopies{},
+			podnetwork.PodRules{}, container.HostPorts{}, container.Relisted{}, staticpod.HungPodRestarted{},
+			podnetwork.CalicoAddresses{}, container.ImagesCopied{}, container.RuntimeRestarted{},
+			staticpod.BackOffEnded{},
 			checkpoint.Readable{},
 			credential.KubeletJoined{},
-			kubenode.Registered{}, kubenode.FlannelSubnet{}, kubenode.PodAddresses{}, kubenode.Leases{},
-			kubenode.FlannelAddress{}, kubenode.FlannelRoutes{},
+			kubenode.Registered{}, podnetwork.FlannelSubnet{}, podnetwork.PodAddresses{}, podnetwork.AddressLeases{},
+			podnetwork.FlannelAddress{}, podnetwork.FlannelRoutes{},
 			keyrotation.PodTokens{},
 			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
 			etcdmember.BackupTaken{},
@@ -87,14 +91,14 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			container.PodInputs{}, container.ResolverCopies{},
+			staticpod.Inputs{}, container.ResolverCopies{},
 			systemd.Inputs{},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			container.StaticPodsGone{}, container.RootMoved{}, container.RuntimeChanged{},
+			staticpod.Stopped{}, container.RootMoved{}, container.RuntimeSwitch{},
 			checkpoint.Valid{},
 			containerd.StoreRebuilt{},
 			credential.NoCAKey{},
@@ -109,7 +113,7 @@ var resourceKinds, resourceTraits = register(
 			objectset.Entry{}, objectset.Recorded{},
 			addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{},
 			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
-			kubenode.Node{}, kubenode.Cordon{}, kubenode.Drain{}, kubenode.BackInService{},
+			kubenode.Node{}, drain.Cordon{}, drain.Drain{}, drain.BackInService{},
 			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
 			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Disarmed{},
 		},
@@ -124,7 +128,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			kubenode.Absent{},
+			drain.NodeAbsent{},
 			etcdmember.Absent{},
 		},
 	},

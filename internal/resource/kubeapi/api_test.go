@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -40,8 +41,8 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			objectset.Recorded{API: api}, objectset.Pruned{Pruner: objectset.Pruner{API: api}},
 			kubeapi.BootstrapToken{API: api},
 			kubenode.Node{API: api, Name: "m1"},
-			kubenode.Drain{API: api, Node: "m1"}, kubenode.Cordon{API: api, Node: "m1", Cordoned: true},
-			kubenode.Absent{API: api, Name: "m1"},
+			drain.Drain{API: api, Node: "m1"}, drain.Cordon{API: api, Node: "m1", Cordoned: true},
+			drain.NodeAbsent{API: api, Name: "m1"},
 		}
 	}
 	t.Run("no credentials", func(t *testing.T) {

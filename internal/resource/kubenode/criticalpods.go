@@ -31,7 +31,7 @@ func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-p
 func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	c, err := asKubelet(limited, env, p.API, p.Node)
+	c, err := AsKubelet(limited, env, p.API, p.Node)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 func TestCriticalPodsRun(t *testing.T) {
 	const critical, not = "system-node-critical", "Pod a/net is not ready under containerd"
-	a, _, env, api := joinedMachine(t, nil)
+	a, _, env, api := kubeapitest.StartJoined(t, nil)
 	for _, c := range []struct{ priority, mounts, status, want string }{
 		{critical, "/run", `ready: true, containerID: "containerd://1"`, ""},
 		{critical, "/run", `ready: true, containerID: "docker://1"`, not},

@@ -1,5 +1,5 @@
-// Package kubenode contains the resources, probes and reports for Kubernetes Nodes: labels and taints, cordons, drains
-// and deletion, and what a host does with its kubelet's credentials to register its Node and use its Pod CIDRs.
+// Package kubenode contains the resources, probes and reports for Kubernetes Nodes: registration, labels, taints and
+// readiness. It evicts no Pods; see package drain.
 package kubenode
 
 import (
@@ -53,11 +53,11 @@ type Node struct {
 }
 
 const (
-	// registerTime is how long a kubelet may take to register its node. Registration normally takes a second or two
+	// RegisterTime is how long a kubelet may take to register its node. Registration normally takes a second or two
 	// once an API server responds.
-	registerTime = 2 * time.Minute
-	// registerPause is the polling interval while waiting for a node.
-	registerPause = 250 * time.Millisecond
+	RegisterTime = 2 * time.Minute
+	// RegisterPause is the polling interval while waiting for a node.
+	RegisterPause = 250 * time.Millisecond
 
 	// labelsAnnotation and taintsAnnotation list the labels and taints that Kubewright set, sorted and comma-separated.
 	// Server-side apply cannot track the ownership of taints, because their list is atomic (listType=atomic).
@@ -89,7 +89,7 @@ type nodeDetails struct {
 
 // Observe records nodeDetails. A missing node is Absent.
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, live, err := readNode(ctx, env, n.API, n.Name)
+	_, live, err := Read(ctx, env, n.API, n.Name)
 	if n.API.NotCreatedYet(err) || err == nil && live == nil {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -100,7 +100,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		Labels: map[string]string{}, SetLabels: splitList(live.Annotations[labelsAnnotation]),
 		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
 		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
-		Replaced: live.Annotations[replacedAnnotation], Leaving: isLeaving(live), Cordoned: live.Spec.Unschedulable,
+		Replaced: live.Annotations[replacedAnnotation], Leaving: IsLeaving(live), Cordoned: live.Spec.Unschedulable,
 	}
 	for _, key := range union(n.labelNames(), d.SetLabels) {
 		if value, ok := live.Labels[key]; ok {
@@ -143,7 +143,8 @@ func splitList(s string) []string {
 // taintName is like Taint.name for a taint from the API.
 func taintName(t corev1.Taint) string { return Taint{Key: t.Key, Effect: string(t.Effect)}.name() }
 
-func hasTaint(node *corev1.Node, key string) bool {
+// HasTaint reports whether a node has a taint with the given key.
+func HasTaint(node *corev1.Node, key string) bool {
 	return slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == key })
 }
 
@@ -223,12 +224,12 @@ func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	if err != nil {
 		return err
 	}
-	return changeNode(ctx, c, live, n.patch)
+	return Patch(ctx, c, live, n.patch)
 }
 
-// changeNode applies a JSON merge patch that is computed from the live node and is valid only for that resource
+// Patch applies a JSON merge patch that is computed from the live node and is valid only for that resource
 // version. A nil patch changes nothing. After a conflict with a controller, it reads the node again and retries.
-func changeNode(ctx context.Context, c *kube.Client, live *corev1.Node,
+func Patch(ctx context.Context, c *kube.Client, live *corev1.Node,
 	patch func(live *corev1.Node) map[string]any) error {
 	ref := kube.NodeRef(live.Name)
 	for range 5 {
@@ -259,8 +260,8 @@ func changeNode(ctx context.Context, c *kube.Client, live *corev1.Node,
 func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 	c *kube.Client, live *corev1.Node, err error,
 ) {
-	why, err := resource.Poll(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
-		c, live, err = readNode(ctx, env, n.API, n.Name)
+	why, err := resource.Poll(ctx, env, RegisterPause, RegisterTime, func(ctx context.Context) (string, error) {
+		c, live, err = Read(ctx, env, n.API, n.Name)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {
 		case passes:
@@ -276,7 +277,7 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf("timed out after %s waiting for node %s to register: %s; see \"journalctl -u kubelet\" on that host",
-			registerTime, n.Name, n.explainUnregistered(ctx, env, why))
+			RegisterTime, n.Name, n.explainUnregistered(ctx, env, why))
 	}
 	return c, live, err
 }
@@ -322,7 +323,7 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 		annotations[replacedAnnotation] = n.Replaces
 	}
 	spec := map[string]any{"taints": taints}
-	if isLeaving(live) {
+	if IsLeaving(live) {
 		annotations[LeavingAnnotation], spec["unschedulable"] = nil, nil
 	}
 	return map[string]any{
@@ -330,4 +331,22 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 			"annotations": annotations},
 		"spec": spec,
 	}
+}
+
+// LeavingAnnotation marks a node that Drain cordoned to remove it from the cluster. If the node stays after all, the
+// Node resource removes the annotation and the cordon. It never removes a cordon that a user made.
+const LeavingAnnotation = "kubewright.dev/leaving"
+
+// IsLeaving reports whether a node has LeavingAnnotation.
+func IsLeaving(node *corev1.Node) bool {
+	_, leaving := node.Annotations[LeavingAnnotation]
+	return leaving
+}
+
+// PodRanges returns a node's Pod CIDRs, primary IP family first.
+func PodRanges(node *corev1.Node) []string {
+	if len(node.Spec.PodCIDRs) == 0 && node.Spec.PodCIDR != "" {
+		return []string{node.Spec.PodCIDR}
+	}
+	return node.Spec.PodCIDRs
 }

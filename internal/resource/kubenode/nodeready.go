@@ -57,12 +57,3 @@ func nodeReady(node *corev1.Node) (ready bool, why string) {
 	}
 	return false, c.Reason + ": " + c.Message
 }
-
-// unresponsiveReason returns the details of the Ready condition if the kubelet has stopped reporting. It is empty if
-// the kubelet reports, whether or not the node is Ready.
-func unresponsiveReason(node *corev1.Node) string {
-	if c := kube.NodeCondition(node, corev1.NodeReady); c.Status == corev1.ConditionUnknown {
-		return resource.WithReason(c.Reason, c.Message)
-	}
-	return ""
-}

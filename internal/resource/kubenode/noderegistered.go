@@ -30,7 +30,7 @@ func (n Registered) ID() resource.ID { return resource.ID{Kind: "node-registered
 // Observe queries the API. The value "registered" is "no" only if an API server confirms that the node is missing. The
 // state is always Present, because plans show no reason for the creation of an absent resource.
 func (n Registered) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
+	live, asked, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -59,17 +59,17 @@ func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting the kubelet to register its node: %w", err)
 	}
-	why, err = n.wait(ctx, env, registerTime)
+	why, err = n.wait(ctx, env, RegisterTime)
 	if err != nil || why == "" {
 		return err
 	}
 	return fmt.Errorf("%s within %s of the kubelet's restart; see \"journalctl -u kubelet\" on the host",
-		why, registerTime)
+		why, RegisterTime)
 }
 
 func (n Registered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
-	return resource.Poll(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
-		live, asked, err := ownNode(ctx, env, n.API, n.Node, kube.Cached)
+	return resource.Poll(ctx, env, RegisterPause, limit, func(ctx context.Context) (string, error) {
+		live, asked, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
 		switch {
 		case err != nil || live != nil:
 			return "", err

@@ -68,9 +68,9 @@ const maxNodeReason = 2000
 
 func nodeFound(n *corev1.Node) NodeFound {
 	f := NodeFound{
-		Name: n.Name, Cordoned: n.Spec.Unschedulable, PodRanges: podRanges(n),
+		Name: n.Name, Cordoned: n.Spec.Unschedulable, PodRanges: PodRanges(n),
 		Kubelet: n.Status.NodeInfo.KubeletVersion, Runtime: n.Status.NodeInfo.ContainerRuntimeVersion,
-		Uninitialized: hasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
+		Uninitialized: HasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
 	}
 	f.Ready, f.Why = nodeReady(n)
 	f.Why = kube.OneLineOf(f.Why, maxNodeReason)

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// asKubelet connects to an API server with the credentials of the host's kubelet, which may read its own Node.
-func asKubelet(ctx context.Context, env *resource.Env, a kubeapi.API, node string) (*kube.Client, error) {
+// AsKubelet connects to an API server with the credentials of the host's kubelet, which may read its own Node.
+func AsKubelet(ctx context.Context, env *resource.Env, a kubeapi.API, node string) (*kube.Client, error) {
 	text, err := credential.KubeletAccess(env, node)
 	if err != nil {
 		return nil, err
@@ -22,8 +22,8 @@ func asKubelet(ctx context.Context, env *resource.Env, a kubeapi.API, node strin
 	return c, kubeapi.MarkTransient(err)
 }
 
-// readNode reads a Node. It returns nil if the Node does not exist.
-func readNode(ctx context.Context, env *resource.Env, a kubeapi.API, name string) (
+// Read reads a Node. It returns nil if the Node does not exist.
+func Read(ctx context.Context, env *resource.Env, a kubeapi.API, name string) (
 	*kube.Client, *corev1.Node, error,
 ) {
 	c, err := a.Open(ctx, env)
@@ -40,15 +40,15 @@ func readNode(ctx context.Context, env *resource.Env, a kubeapi.API, name string
 	return c, node, nil
 }
 
-// ownNode returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
+// ReadOwn returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
 // responds, asked is false and the result is inconclusive.
 //
 // Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
 // query at once. Callers that remove something based on the result must read uncached.
-func ownNode(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
+func ReadOwn(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
 	live *corev1.Node, asked bool, err error,
 ) {
-	c, err := asKubelet(ctx, env, a, node)
+	c, err := AsKubelet(ctx, env, a, node)
 	if err == nil {
 		live, err = c.Node(ctx, node, read)
 	}

@@ -54,7 +54,7 @@ func (p Rejoined) check(ctx context.Context, env *resource.Env) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	c, err := asKubelet(ctx, env, p.API, p.Node)
+	c, err := AsKubelet(ctx, env, p.API, p.Node)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +84,7 @@ func (p Rejoined) checkPods(ctx context.Context, env *resource.Env, pods []*core
 	missing := slices.Clone(p.DaemonSets)
 	for _, pod := range pods {
 		owner := metav1.GetControllerOfNoCopy(pod)
-		if owner == nil || owner.Kind != "DaemonSet" || pod.DeletionTimestamp != nil || isTerminated(pod) {
+		if owner == nil || owner.Kind != "DaemonSet" || pod.DeletionTimestamp != nil || kube.IsTerminated(pod) {
 			continue
 		}
 		daemonSet := pod.Namespace + "/" + owner.Name

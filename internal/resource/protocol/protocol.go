@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -75,7 +74,7 @@ type ObserveRequest struct {
 
 // ObserveReply describes how the host differs from the steps.
 type ObserveReply struct {
-	Observation plan.Observation `json:"observation"`
+	Observation resource.Observation `json:"observation"`
 }
 
 // ApplyRequest holds the step to apply.

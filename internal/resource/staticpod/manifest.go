@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -45,5 +44,5 @@ func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, erro
 	}
 	f := files.NewFile(path.Join(Dir, pod.Name+".yaml"), string(b))
 	f.Mode, f.ShowMasked, f.Disturbs = 0o600, true, true
-	return f, container.StaticPodRuns{Name: pod.Name, Digest: digest, Manifest: f.Path}, nil
+	return f, Runs{Name: pod.Name, Digest: digest, Manifest: f.Path}, nil
 }

@@ -1,6 +1,5 @@
-// Package staticpod builds the static Pod manifests of control plane components in the same form as kubeadm 1.37
-// (cmd/kubeadm/app/util/staticpod and util/arguments.go). It performs no I/O and is independent of the individual
-// components.
+// Package staticpod builds static Pod manifests in the same form as kubeadm 1.37 (cmd/kubeadm/app/util/staticpod and
+// util/arguments.go), and starts, checks and stops their Pods. It never calls the Kubernetes API.
 package staticpod
 
 import (

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -27,7 +28,7 @@ const (
 // addressResources returns the resources that make a node respond immediately to every DNS query sent to the addresses:
 // the cache answers if it is running, and otherwise the query is rejected.
 func addressResources(in component.Context, h v1alpha1.Host, addresses []netip.Addr) []resource.Resource {
-	list := kernel.NftablesRules(hostimage.Nft(in, h), rulesUnit, "Rules for the DNS cache",
+	list := firewall.NftablesRules(hostimage.Nft(in, h), rulesUnit, "Rules for the DNS cache",
 		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses)), table)
 	list = append(list, unlimitedRefusals(in.Cluster, addresses)...)
 	for _, a := range addresses {

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -36,5 +36,5 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	}
 	a := onLoopback(c.DNSCacheAddress())
 	return append([]resource.Probe{systemd.UnitActive{Name: a.Unit}, a, systemd.UnitActive{Name: rulesUnit},
-		kernel.NftablesTables{Unit: rulesUnit, Tables: []string{table}}}, cacheProbes()...)
+		firewall.NftablesTables{Unit: rulesUnit, Tables: []string{table}}}, cacheProbes()...)
 }

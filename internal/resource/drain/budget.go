@@ -1,0 +1,86 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// budget is a PodDisruptionBudget with its parsed selector.
+type budget struct {
+	*policyv1.PodDisruptionBudget
+	pods labels.Selector
+}
+
+// syncError returns the error of the budget's controller, or "". After an error, the counts in the status are
+// meaningless.
+func (b budget) syncError() string {
+	c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition)
+	if c != nil && c.Status == metav1.ConditionFalse && c.Reason == policyv1.SyncFailedReason {
+		return c.Message
+	}
+	return ""
+}
+
+// describe returns the budget's status: "needs 2 healthy Pods and has 2".
+func (b budget) describe() string {
+	if failed := b.syncError(); failed != "" {
+		return "cannot be evaluated: " + failed
+	}
+	return fmt.Sprintf("needs %d healthy Pods and has %d", b.Status.DesiredHealthy, b.Status.CurrentHealthy)
+}
+
+// allowsUnready reports whether an unready Pod may be evicted although the budget allows no disruption.
+func (b budget) allowsUnready() bool {
+	policy := b.Spec.UnhealthyPodEvictionPolicy
+	return policy != nil && *policy == policyv1.AlwaysAllow ||
+		b.Status.CurrentHealthy >= b.Status.DesiredHealthy && b.Status.DesiredHealthy > 0
+}
+
+// allBudgets lists the PodDisruptionBudgets in all namespaces.
+func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
+	list, err := c.Budgets(ctx)
+	if err != nil {
+		return nil, kubeapi.MarkTransient(fmt.Errorf("reading PodDisruptionBudgets: %w", err))
+	}
+	var budgets []budget
+	for _, b := range list {
+		// A missing selector matches no Pods. An empty selector matches all Pods in the namespace.
+		pods, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+		if err != nil {
+			pods = labels.Nothing()
+		}
+		budgets = append(budgets, budget{b, pods})
+	}
+	return budgets, nil
+}
+
+// blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
+// disruption, or all of them if it has several. The rules are those of Create in
+// pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
+func blockingBudgets(pod *corev1.Pod, budgets []budget) []budget {
+	if pod.Status.Phase == corev1.PodPending || kube.IsTerminated(pod) || pod.DeletionTimestamp != nil {
+		return nil
+	}
+	var matching []budget
+	for _, b := range budgets {
+		if b.Namespace == pod.Namespace && b.pods.Matches(labels.Set(pod.Labels)) {
+			matching = append(matching, b)
+		}
+	}
+	if len(matching) != 1 {
+		return matching
+	}
+	if b := matching[0]; b.Status.DisruptionsAllowed > 0 || !kube.IsPodReady(pod) && b.allowsUnready() {
+		return nil
+	}
+	return matching
+}

@@ -1,0 +1,237 @@
+// Package drain cordons, drains and deletes Nodes, and reports what would block a drain. It uses only the Kubernetes
+// API, so it also works for a host that is unreachable.
+package drain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
+// them on other nodes. DaemonSet Pods, static Pods and terminated Pods stay. Drain marks its cordon with
+// LeavingAnnotation, so that the Node resource can uncordon the node if it stays in the cluster. An existing cordon is
+// left unchanged.
+type Drain struct {
+	kubeapi.API `json:"api"`
+	Node        string `json:"node"`
+	// Timeout is the time allowed for evicting all Pods. The default is 10 minutes.
+	Timeout time.Duration `json:"timeout,omitempty"`
+	// Dead is set if the host is unreachable. If its kubelet is unresponsive too, Drain does not wait for the Pods,
+	// because their termination would never be confirmed.
+	Dead bool `json:"dead,omitempty"`
+	// Returns is set if the node is to run Pods again in the same run. The cordon alone then counts as a disruption.
+	Returns bool `json:"returns,omitempty"`
+	// Reboot marks the cordon with RebootingAnnotation instead, so that only BackInService removes it.
+	Reboot bool `json:"reboot,omitempty"`
+}
+
+// DefaultTimeout is the default timeout of a drain.
+const DefaultTimeout = 10 * time.Minute
+
+// ID is named after the node.
+func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node} }
+
+func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DefaultTimeout) }
+
+// podsToEvict returns the Pods that must leave the node. A node that returns to service keeps critical Pods that
+// tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
+// the approver on a single control plane node.
+func (d Drain) podsToEvict(pods []*corev1.Pod) []*corev1.Pod {
+	return slices.DeleteFunc(evictablePods(pods), func(pod *corev1.Pod) bool {
+		return d.Returns && strings.HasPrefix(pod.Spec.PriorityClassName, "system-") && ignoresCordons(pod)
+	})
+}
+
+// Details is the observation of a Drain.
+type Details struct {
+	Cordoned bool `json:"cordoned,omitempty"`
+	// Unresponsive has the details of the Ready condition if the kubelet has stopped reporting.
+	Unresponsive string `json:"unresponsive,omitempty"`
+	// Pods lists the Pods to evict, sorted by name.
+	Pods []PodToEvict `json:"pods,omitempty"`
+	// Budgets maps each PodDisruptionBudget that currently blocks an eviction ("default/web") to its status.
+	Budgets map[string]string `json:"budgets,omitempty"`
+}
+
+// PodToEvict is a Pod that must leave a drained node.
+type PodToEvict struct {
+	Name string `json:"name"` // includes the namespace: "default/web-1"
+	// Unmanaged is set if the Pod has no controller and will not be re-created.
+	Unmanaged bool `json:"unmanaged,omitempty"`
+	// EmptyDir is set if the Pod stores data on the node.
+	EmptyDir bool `json:"emptyDir,omitempty"`
+	// SeveralBudgets is set if more than one PodDisruptionBudget selects the Pod, so that it cannot be evicted.
+	SeveralBudgets bool `json:"severalBudgets,omitempty"`
+	// RejectedBy names what would reject the replacement of a system Pod: "webhook pods.example.com".
+	RejectedBy string `json:"rejectedBy,omitempty"`
+	// Volumes describes the PersistentVolumes that tie the Pod to the node: "pvc-1234 (claim default/data)".
+	Volumes []string `json:"volumes,omitempty"`
+}
+
+// Observe records Details. A missing or dead node is Absent.
+func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
+	if d.API.NotCreatedYet(err) || err == nil && node == nil {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if d.Dead && unresponsiveReason(node) != "" {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	pods, err := c.PodsOn(ctx, d.Node)
+	if err != nil {
+		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
+	}
+	budgets, err := allBudgets(ctx, c)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
+		Budgets: map[string]string{}}
+	for _, pod := range d.podsToEvict(pods) {
+		blocking := blockingBudgets(pod, budgets)
+		if len(blocking) == 1 {
+			details.Budgets[kube.NameOf(blocking[0])] = blocking[0].describe()
+		}
+		rejectedBy := ""
+		// Other errors are left to the eviction, which repeats the check.
+		if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
+			rejectedBy = e.refusal.By()
+		}
+		volumes, err := tiedVolumesOf(ctx, c, pod)
+		if err != nil {
+			return resource.Observed{}, err
+		}
+		details.Pods = append(details.Pods, PodToEvict{
+			Name: kube.NameOf(pod), Unmanaged: metav1.GetControllerOfNoCopy(pod) == nil, EmptyDir: hasEmptyDir(pod),
+			SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy, Volumes: volumes,
+		})
+	}
+	return resource.Observed{State: resource.Present}.WithDetails(details), nil
+}
+
+// Diff describes what happens to the Pods and which budgets delay their eviction.
+func (d Drain) Diff(o resource.Observed) []resource.Change {
+	details := resource.DetailsOf[*Details](o)
+	if details == nil {
+		return nil
+	}
+	var changes []resource.Change
+	if !details.Cordoned {
+		changes = append(changes, resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns})
+	}
+	var move, alone, emptyDir, several []string
+	for _, pod := range details.Pods {
+		if len(pod.Volumes) > 0 {
+			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
+				Old: "uses volume " + words.Join(pod.Volumes, kubeapi.MaxNames) + " on this node",
+				New: "cannot run until the node is back in service"})
+		}
+		switch {
+		case pod.Unmanaged:
+			alone = append(alone, pod.Name)
+		case len(pod.Volumes) == 0:
+			move = append(move, pod.Name)
+		}
+		if pod.EmptyDir && !pod.Unmanaged {
+			emptyDir = append(emptyDir, pod.Name)
+		}
+		if pod.RejectedBy != "" {
+			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
+				Old: "its replacement would be rejected by " + pod.RejectedBy,
+				New: "no Pod is evicted until that ends"})
+		}
+		if pod.SeveralBudgets {
+			several = append(several, pod.Name)
+		}
+	}
+	if len(move) > 0 {
+		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), words.Join(move, kubeapi.MaxNames)),
+			New: "moved to other nodes", Disturbs: true}
+		if why := details.Unresponsive; why != "" {
+			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
+		}
+		changes = append(changes, c)
+	}
+	for _, pod := range alone {
+		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "present", New: "lost: it has no controller",
+			Disturbs: true})
+	}
+	if len(emptyDir) > 0 {
+		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
+			Old: "used by " + words.Join(emptyDir, kubeapi.MaxNames), New: "lost", Disturbs: true})
+	}
+	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
+		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +
+			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.timeout()), Disturbs: true})
+	}
+	for _, pod := range several {
+		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",
+			New: "cannot be evicted until it has only one", Disturbs: true})
+	}
+	return changes
+}
+
+// Apply cordons the node, evicts the Pods, and waits until they are gone. It starts only once the system Pods could be
+// replaced.
+func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
+	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
+	if err != nil || node == nil {
+		return err
+	}
+	rejected := func(pod PodToEvict) bool { return pod.RejectedBy != "" }
+	if slices.ContainsFunc(resource.DetailsOf[Details](before).Pods, rejected) {
+		if err := d.waitUntilReplaceable(ctx, env); err != nil {
+			return err
+		}
+	}
+	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil {
+		return err
+	}
+	if d.Returns {
+		if err := d.waitForCordonTaint(ctx, env); err != nil {
+			return err
+		}
+	}
+	e := &evictor{Drain: d, tied: map[string]bool{}}
+	for _, pod := range resource.DetailsOf[Details](before).Pods {
+		e.tied[pod.Name] = len(pod.Volumes) > 0
+	}
+	return e.wait(ctx, env)
+}
+
+// waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may
+// not be the leader yet: there is no leader for 15 s after the leader restarts, and evicted Pods would remain endpoints
+// of their Services.
+func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error {
+	limit := min(d.timeout(), kubenode.RegisterTime)
+	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, limit, func(ctx context.Context) (string, error) {
+		_, node, err := kubenode.Read(ctx, env, d.API, d.Node)
+		if err != nil || node == nil || kubenode.HasTaint(node, corev1.TaintNodeUnschedulable) {
+			return "", err
+		}
+		return "waiting for a controller manager to notice the cordon", nil
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("no Pod was evicted: no controller manager noticed within %s that %s is cordoned, so "+
+			"evicted Pods would not be replaced; check the control plane with \"kubewright status\"", limit, d.Node)
+	}
+	return err
+}

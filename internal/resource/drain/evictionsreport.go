@@ -1,0 +1,180 @@
+package drain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// EvictionsReport finds what would make drains fail, without evicting anything. It checks the PodDisruptionBudgets of
+// all running Pods, and dry-runs the eviction of one Pod per controller and the replacement of system Pods. Its result
+// is a list of Obstacle.
+type EvictionsReport struct {
+	API kubeapi.API `json:"api"`
+	// Nodes lists the nodes that will be drained. If it is empty, all nodes will be.
+	Nodes []string `json:"nodes,omitempty"`
+}
+
+// Obstacle is a reason why Pods cannot be evicted.
+type Obstacle struct {
+	// Cause and Remedy are sentences without final periods.
+	Cause  string `json:"cause"`
+	Remedy string `json:"remedy"`
+	// Pods names a few of the affected Pods.
+	Pods string `json:"pods"`
+	// Irreplaceable is set if the Pods are system Pods whose replacements would be rejected.
+	Irreplaceable bool `json:"irreplaceable,omitempty"`
+}
+
+func (o Obstacle) String() string { return o.Cause + "; affected Pods: " + o.Pods }
+
+const (
+	// maxTrials is the number of Pods that get a dry run, besides system Pods. trialsAtOnce of them run concurrently.
+	maxTrials, trialsAtOnce = 500, 8
+	// trialsTime is the time after which the report skips the remaining dry runs. It exceeds the default timeout of a
+	// webhook, and is shorter than the time limit of a report.
+	trialsTime = 15 * time.Second
+)
+
+// ID is the same on every host.
+func (EvictionsReport) ID() resource.ID { return resource.ID{Kind: "evictions", Name: "cluster"} }
+
+// Look examines the running Pods.
+func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	trying, cancel := context.WithTimeout(ctx, trialsTime)
+	defer cancel()
+	c, err := r.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	var found obstacles
+	samples, err := r.checkBudgets(ctx, c, &found)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]Obstacle, len(samples))
+	var g errgroup.Group
+	g.SetLimit(trialsAtOnce)
+	for i, pod := range samples {
+		g.Go(func() error {
+			results[i] = tryEviction(trying, c, pod)
+			return nil
+		})
+	}
+	_ = g.Wait() // the functions return no errors
+	for i, o := range results {
+		if o.Cause != "" {
+			found.add(o, samples[i])
+		}
+	}
+	return found.list(), nil
+}
+
+// checkBudgets adds the obstacles that follow from PodDisruptionBudgets. It returns one Pod per controller for the dry
+// runs, system Pods first.
+func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) ([]*corev1.Pod, error) {
+	all, err := allBudgets(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	budgets, nodes := map[string][]budget{}, sets.New(r.Nodes...)
+	for _, b := range all {
+		budgets[b.Namespace] = append(budgets[b.Namespace], b)
+	}
+	var system, others []*corev1.Pod
+	sampled := sets.New[string]()
+	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
+		if len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName) || pod.DeletionTimestamp != nil {
+			return
+		}
+		if blocking := blockingBudgets(pod, budgets[pod.Namespace]); len(blocking) > 0 && !staysOnNode(pod) {
+			found.add(budgetObstacle(blocking), pod)
+			return
+		}
+		controller := kube.NameOf(pod)
+		if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+			controller = pod.Namespace + "/" + owner.Kind + "/" + owner.Name
+		}
+		switch {
+		case sampled.Has(controller):
+		case isSystemPod(pod) && kube.IsPodReady(pod):
+			system = append(system, pod)
+			sampled.Insert(controller)
+		case !isSystemPod(pod) && !staysOnNode(pod) && len(others) < maxTrials:
+			others = append(others, pod)
+			sampled.Insert(controller)
+		}
+	})
+	if err != nil {
+		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
+	}
+	return append(system, others...), nil
+}
+
+// budgetObstacle describes the budgets that block an eviction.
+func budgetObstacle(blocking []budget) Obstacle {
+	if b := blocking[0]; len(blocking) == 1 {
+		return Obstacle{Remedy: "Add replicas, repair the unready Pods, or relax the budget",
+			Cause: fmt.Sprintf("PodDisruptionBudget %s allows no evictions, which blocks drains: it %s",
+				kube.NameOf(b), b.describe())}
+	}
+	var names []string
+	for _, b := range blocking {
+		names = append(names, kube.NameOf(b))
+	}
+	return Obstacle{Remedy: "Delete all but one of these budgets, or make their selectors disjoint",
+		Cause: "PodDisruptionBudgets " + words.Join(names, kubeapi.MaxNames) + " select the same Pods, which blocks " +
+			"drains: a Pod with more than one budget cannot be evicted"}
+}
+
+// tryEviction returns the obstacle that dry runs reveal for a Pod, or the zero value.
+func tryEviction(ctx context.Context, c *kube.Client, pod *corev1.Pod) Obstacle {
+	if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
+		return Obstacle{Cause: "new system Pods would be rejected by " + e.refusal.String(), Remedy: e.remedy,
+			Irreplaceable: true}
+	}
+	if staysOnNode(pod) {
+		return Obstacle{}
+	}
+	// Other errors are transient, or concern budgets, which were checked before.
+	if r := kube.RefusalOf(c.EvictDryRun(ctx, pod)); r != nil {
+		return Obstacle{Cause: "drains would be blocked: evictions are rejected by " + r.String(),
+			Remedy: c.Remedy(ctx, r, pod.Namespace)}
+	}
+	return Obstacle{}
+}
+
+// obstacles collects the Pods that each obstacle affects.
+type obstacles struct {
+	order []Obstacle
+	pods  map[Obstacle][]string
+}
+
+func (all *obstacles) add(o Obstacle, pod *corev1.Pod) {
+	if all.pods == nil {
+		all.pods = map[Obstacle][]string{}
+	}
+	if all.pods[o] == nil {
+		all.order = append(all.order, o)
+	}
+	all.pods[o] = append(all.pods[o], kube.NameOf(pod))
+}
+
+// list returns the obstacles in the order in which they were found.
+func (all *obstacles) list() []Obstacle {
+	for i, o := range all.order {
+		all.order[i].Pods = words.Join(all.pods[o], kubeapi.MaxNames)
+	}
+	return all.order
+}

@@ -1,0 +1,284 @@
+package drain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// drainPollInterval is the time between checks for remaining Pods. EvictRetryInterval is the time between attempts
+	// to evict a Pod, as in kubectl (EvictErrorRetryDelay in k8s.io/kubectl/pkg/cmd/drain).
+	drainPollInterval  = time.Second
+	EvictRetryInterval = 5 * time.Second
+	// evictAtOnce is the number of concurrent evictions. Each takes a few milliseconds, or as long as a webhook needs.
+	evictAtOnce = 4
+	// maxLeft is the number of remaining Pods listed when a drain times out.
+	maxLeft = 20
+	// maxShown is the number of remaining Pods that are shown during a drain, with their conditions and events.
+	maxShown = 3
+)
+
+// evictor holds the state of a drain in progress.
+type evictor struct {
+	Drain
+	// tied holds the names of the Pods that volumes tie to the node.
+	tied     map[string]bool
+	attempts map[types.UID]evictionAttempt
+	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
+	initial   map[types.UID]bool
+	remaining []remainingPod
+	// pollErr is the error of the last attempt to list the remaining Pods.
+	pollErr error
+}
+
+// evictionAttempt is the time and result of the last attempt to evict a Pod.
+type evictionAttempt struct {
+	at      time.Time
+	refused error
+}
+
+// remainingPod is a Pod that is still on the node.
+type remainingPod struct{ name, why, remedy string }
+
+// wait evicts Pods until none remains that must leave the node.
+func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
+	why, err := resource.Poll(ctx, env, drainPollInterval, e.timeout(), func(ctx context.Context) (string, error) {
+		err := e.poll(ctx, env)
+		switch {
+		case err == nil && len(e.remaining) == 0:
+			return "", nil
+		case err == nil:
+			e.pollErr = nil
+		case ctx.Err() == nil || e.remaining == nil && e.pollErr == nil: // API servers may restart during a drain
+			e.pollErr = err
+		}
+		return e.String(), nil
+	})
+	if err == nil && why != "" {
+		return e.timeoutError()
+	}
+	return err
+}
+
+// poll lists the Pods that remain on the node and evicts those that are due.
+func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
+	c, err := e.API.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	node, err := c.Node(ctx, e.Node, kube.Current)
+	if kube.IsNotFound(err) {
+		e.remaining = nil
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("reading node %s: %w", e.Node, err)
+	}
+	if e.Dead && unresponsiveReason(node) != "" {
+		e.remaining = nil
+		return nil
+	}
+	pods, budgets, err := e.pods(ctx, c)
+	if err != nil {
+		return err
+	}
+	if e.evictDue(ctx, c, pods, budgets) {
+		if ctx.Err() != nil {
+			return ctx.Err() // canceled evictions must not be reported as refused
+		}
+		// List again: many Pods terminate immediately, and a budget that allowed one eviction now allows none.
+		if pods, budgets, err = e.pods(ctx, c); err != nil {
+			return err
+		}
+	}
+	unreachable := unresponsiveReason(node)
+	e.remaining = nil
+	for _, pod := range pods {
+		l := remainingPod{name: kube.NameOf(pod)}
+		if pod.DeletionTimestamp != nil {
+			l.why, l.remedy = ExplainTerminating(pod, unreachable, env.Kernel.Now())
+		} else if last, before := e.attempts[pod.UID]; before {
+			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
+			if e.tied[l.name] && kube.BudgetCause(last.refused) != "" {
+				l.why += "; its volume ties it to this node"
+				l.remedy = "Pods whose volumes are on this node cannot start elsewhere: relax their " +
+					"PodDisruptionBudget, or scale the workload down during the drain"
+			}
+		} else {
+			l.why = "was just scheduled"
+		}
+		if !e.initial[pod.UID] && ignoresCordons(pod) {
+			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
+			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
+				"that toleration, or scale the workload down during the drain"
+		}
+		if len(e.remaining) < maxShown {
+			l.why = explainRemaining(ctx, c, l.why, pod, budgets, env.Kernel.Now())
+		}
+		e.remaining = append(e.remaining, l)
+	}
+	return nil
+}
+
+// explainRemaining appends to why what Kubernetes reports about a Pod that is overdue or cannot be evicted, and about
+// an unready Pod that its budget waits for.
+func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets []budget,
+	now time.Time) string {
+	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) {
+		return why
+	}
+	objects := []kube.Ref{kube.PodRef(pod.Namespace, pod.Name)}
+	if blocking := blockingBudgets(pod, budgets); len(blocking) == 1 {
+		peers, _ := c.Pods(ctx, pod.Namespace, blocking[0].pods.String(), kube.Cached) // they only add detail
+		unready := func(peer *corev1.Pod) bool { return !kube.IsPodReady(peer) && peer.DeletionTimestamp == nil }
+		if i := slices.IndexFunc(peers, unready); i >= 0 {
+			objects = append(objects, kube.PodRef(pod.Namespace, peers[i].Name))
+		}
+	}
+	return c.Explain(ctx, why, now, objects...)
+}
+
+// pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
+func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets []budget,
+	err error) {
+	all, err := c.PodsOn(ctx, e.Node)
+	if err != nil {
+		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
+	}
+	pods = e.podsToEvict(all)
+	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		return pod.DeletionTimestamp == nil
+	}) {
+		budgets, err = allBudgets(ctx, c)
+	}
+	return pods, budgets, err
+}
+
+// evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
+// yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
+func (e *evictor) evictDue(
+	ctx context.Context, c *kube.Client, pods []*corev1.Pod, budgets []budget,
+) bool {
+	if e.initial == nil {
+		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}
+		for _, pod := range pods {
+			e.initial[pod.UID] = true
+		}
+	}
+	var due []*corev1.Pod
+	for _, pod := range pods {
+		last, before := e.attempts[pod.UID]
+		switch {
+		case pod.DeletionTimestamp != nil:
+		case !before, time.Since(last.at) >= EvictRetryInterval, kube.BudgetCause(last.refused) != "" &&
+			len(blockingBudgets(pod, budgets)) == 0:
+			due = append(due, pod)
+		}
+	}
+	answers := make([]error, len(due))
+	var asking errgroup.Group
+	asking.SetLimit(evictAtOnce)
+	for i, pod := range due {
+		asking.Go(func() error {
+			if answers[i] = checkReplaceable(ctx, c, pod); answers[i] == nil {
+				answers[i] = c.Evict(ctx, pod)
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait()
+	for i, pod := range due {
+		e.attempts[pod.UID] = evictionAttempt{time.Now(), answers[i]}
+	}
+	return len(due) > 0
+}
+
+// ExplainRefusal explains the result of an eviction request, and what to do.
+func ExplainRefusal(refused error) (why, remedy string) { return refusal(refused, nil) }
+
+// refusal explains why a Pod was not evicted, and what to do. The argument kept holds the budgets that currently block
+// it.
+func refusal(refused error, kept []budget) (why, remedy string) {
+	const more = "A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
+		"capacity on other nodes, add replicas, or relax the budget"
+	if e, ok := errors.AsType[irreplaceableError](refused); ok {
+		return e.Error(), e.remedy
+	}
+	if r := kube.RefusalOf(refused); r != nil {
+		return "its eviction is rejected by " + r.String(), "Repair or remove " + r.By() + ", or exempt the Pod from it"
+	}
+	switch cause := kube.BudgetCause(refused); {
+	case refused == nil:
+		return "eviction was requested", ""
+	case len(kept) > 1:
+		var names []string
+		for _, b := range kept {
+			names = append(names, kube.NameOf(b))
+		}
+		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
+			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
+	case len(kept) == 1:
+		return fmt.Sprintf("PodDisruptionBudget %s %s", kube.NameOf(kept[0]), kept[0].describe()), more
+	case cause != "":
+		return cause, more
+	}
+	return kube.OneLine(refused.Error()), ""
+}
+
+// String describes the remaining Pods in one line, which changes only when their state changes.
+func (e *evictor) String() string {
+	if e.pollErr != nil {
+		return e.pollErr.Error()
+	}
+	var all []string
+	for _, l := range e.remaining[:min(len(e.remaining), maxShown)] {
+		all = append(all, l.name+": "+l.why)
+	}
+	if more := len(e.remaining) - len(all); more > 0 {
+		all = append(all, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining),
+		words.Plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node, strings.Join(all, "; "))
+}
+
+// timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
+func (e *evictor) timeoutError() error {
+	again := fmt.Sprintf(
+		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
+	if len(e.remaining) == 0 { // the Pods were never listed
+		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.timeout(), e.Node,
+			e.pollErr, again)
+	}
+	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining),
+		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
+	var remedies []string
+	for i, l := range e.remaining {
+		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {
+			lines = append(lines, fmt.Sprintf("and %d more", more))
+			break
+		}
+		lines = append(lines, l.name+": "+l.why)
+		if l.remedy != "" && !slices.Contains(remedies, l.remedy) {
+			remedies = append(remedies, l.remedy)
+		}
+	}
+	if e.pollErr != nil {
+		lines = append(lines, "This list may be out of date; the latest check failed: "+e.pollErr.Error())
+	}
+	for _, r := range append(remedies, again) {
+		lines = append(lines, r+".")
+	}
+	return fmt.Errorf("%s", strings.Join(lines, "\n    "))
+}

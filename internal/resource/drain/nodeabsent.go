@@ -1,0 +1,248 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// NodeAbsent deletes a Node, its Pods and its VolumeAttachments. It is meant for a host that is permanently gone or
+// whose kubelet will not run again, so that the termination of its Pods would never be confirmed. It fails while the
+// kubelet is alive and runs Pods that would be re-created elsewhere.
+//
+// The order of deletion ensures that nothing reappears and nothing runs twice:
+//   - The Node is first, because the DaemonSet controller re-creates its Pods while the Node exists.
+//   - Pods are next. A StatefulSet re-creates a Pod only after the Pod with the same name is gone.
+//   - VolumeAttachments are last. While a Pod uses a volume, the attach/detach controller would attach it again
+//     (pkg/controller/volume/attachdetach, Kubernetes v1.37). This order also never detaches a volume from a Pod that
+//     still appears to exist.
+//
+// If the deletion is interrupted, Kubernetes completes it more slowly: it deletes the Pods of missing nodes after one
+// minute (pkg/controller/podgc), and detaches the volumes of a lost node after six.
+type NodeAbsent struct {
+	kubeapi.API `json:"api"`
+	Name        string `json:"name"`
+}
+
+const (
+	// absentTime is the timeout for the whole deletion. It takes less than a second unless a finalizer blocks the Node.
+	absentTime = time.Minute
+	// absentPollInterval is the time between checks during the deletion.
+	absentPollInterval = 500 * time.Millisecond
+)
+
+// ID is named after the node.
+func (n NodeAbsent) ID() resource.ID { return resource.ID{Kind: "node-absent", Name: n.Name} }
+
+// Observe records whether the node is "registered" (yes or no), whether its kubelet last reported it as "ready", and
+// how many "pods" and "volumes" remain. The state is Absent if nothing remains. It warns about PersistentVolumes that
+// are tied to the node.
+func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	c, err := n.API.Open(ctx, env)
+	if n.API.NotCreatedYet(err) {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	l, err := n.findRemains(ctx, c)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if l.node == nil && len(l.pods)+len(l.volumes) == 0 {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	o := resource.Observed{State: resource.Present,
+		Values: map[string]string{"registered": resource.YesNo(l.node != nil), "pods": fmt.Sprint(len(l.pods)),
+			"volumes": fmt.Sprint(len(l.volumes))}}
+	if l.node != nil {
+		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(l.node))
+		o.Warning, o.Remedy, err = volumesWarning(ctx, c, n.Name)
+	}
+	return o, err
+}
+
+// Diff reports the deletion of the node, or of the objects left behind by a deleted node.
+func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
+	if o.State == resource.Absent {
+		return nil
+	}
+	if o.Value("registered") == "yes" {
+		return []resource.Change{{What: "registered", Old: "yes", New: "no", Disturbs: true, Action: resource.Delete}}
+	}
+	var changes []resource.Change
+	for _, name := range []string{"pods", "volumes"} {
+		if left := o.Value(name); left != "0" {
+			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: left, New: "none",
+				Action: resource.Delete})
+		}
+	}
+	return changes
+}
+
+// remains holds the remaining objects of a node.
+type remains struct {
+	node    *corev1.Node // nil if the Node does not exist
+	pods    []*corev1.Pod
+	volumes []*unstructured.Unstructured
+}
+
+// findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
+// components: Pods held by finalizers, and attachments that a driver is detaching.
+func (n NodeAbsent) findRemains(ctx context.Context, c *kube.Client) (remains, error) {
+	var l remains
+	node, err := c.Node(ctx, n.Name, kube.Current)
+	switch {
+	case err == nil:
+		l.node = node
+	case !kube.IsNotFound(err):
+		return l, kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
+	}
+	pods, err := c.PodsOn(ctx, n.Name)
+	if err != nil {
+		return l, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
+	}
+	for _, pod := range pods {
+		if grace := pod.DeletionGracePeriodSeconds; grace == nil || *grace > 0 || len(pod.Finalizers) == 0 {
+			l.pods = append(l.pods, pod)
+		}
+	}
+	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
+	if err := c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
+		to, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName")
+		if to == n.Name && u.GetDeletionTimestamp() == nil {
+			l.volumes = append(l.volumes, u)
+		}
+	}); err != nil {
+		return l, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
+	}
+	return l, nil
+}
+
+// Apply deletes the Node, its Pods and its VolumeAttachments, in that order.
+func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	c, err := n.API.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	if err := n.checkSafeToDelete(ctx, env, c); err != nil {
+		return err
+	}
+	why, err := resource.Poll(ctx, env, absentPollInterval, absentTime, func(ctx context.Context) (string, error) {
+		return n.remove(ctx, c)
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("timed out after %s: %s", absentTime,
+			c.Explain(ctx, why, env.Kernel.Now(), kube.NodeRef(n.Name)))
+	}
+	return err
+}
+
+// remove deletes as much as the order allows, and returns what it is still waiting for.
+func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
+	l, err := n.findRemains(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if l.node != nil && l.node.DeletionTimestamp == nil {
+		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
+			return "", kubeapi.MarkTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
+		}
+		if l, err = n.findRemains(ctx, c); err != nil {
+			return "", err
+		}
+	}
+	switch {
+	case l.node != nil && l.node.DeletionTimestamp == nil:
+		return fmt.Sprintf("node %s was registered again: stop its kubelet first", n.Name), nil
+	case l.node != nil:
+		return fmt.Sprintf(
+			"the deletion of node %s is blocked by %s: wait for the controller that owns the finalizer, or remove "+
+				"the finalizer manually: kubectl edit node %s", n.Name, describeFinalizers(l.node), n.Name), nil
+	}
+	for _, pod := range l.pods {
+		if err := c.DeleteNow(ctx, pod); err != nil {
+			return "", kubeapi.MarkTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w",
+				kube.NameOf(pod), n.Name, err))
+		}
+	}
+	if len(l.pods) > 0 {
+		if l, err = n.findRemains(ctx, c); err != nil {
+			return "", err
+		}
+	}
+	if len(l.pods) > 0 {
+		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(l.pods[0])), nil
+	}
+	for _, v := range l.volumes {
+		if err := c.Delete(ctx, kube.RefOf(v)); err != nil {
+			return "", kubeapi.MarkTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
+				kube.RefOf(v), err))
+		}
+	}
+	return "", nil
+}
+
+// checkSafeToDelete fails if Pods would run twice, because their kubelet is alive and they would be re-created
+// elsewhere. A node stays Ready for a while after its host is gone (--node-monitor-grace-period, 50 s), so the check
+// watches the kubelet's lease, which is renewed four times per lease duration (pkg/kubelet, Kubernetes v1.37).
+func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c *kube.Client) error {
+	node, err := c.Node(ctx, n.Name, kube.Current)
+	if kube.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
+	}
+	pods, err := c.PodsOn(ctx, n.Name)
+	if err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
+	}
+	run := evictablePods(pods)
+	if !kube.IsNodeReady(node) || len(run) == 0 {
+		return nil
+	}
+	first, duration, err := n.leaseRenewal(ctx, c)
+	if err != nil || first == "" {
+		return err
+	}
+	env.ReportProgress(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))
+	timer := time.NewTimer(duration / 2)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if now, _, err := n.leaseRenewal(ctx, c); err != nil || now == first {
+		return err
+	}
+	return fmt.Errorf(
+		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
+			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+
+			"the command again",
+		n.Name, len(run), words.Plural(len(run), "Pod", "Pods"), kube.NameOf(run[0]), n.Name)
+}
+
+// leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.
+func (n NodeAbsent) leaseRenewal(ctx context.Context, c *kube.Client) (at string, duration time.Duration, err error) {
+	lease, err := c.Get(ctx, kube.Ref{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: "kube-node-lease",
+		Name: n.Name})
+	if kube.IsNotFound(err) {
+		return "", 0, nil
+	}
+	if err != nil {
+		return "", 0, kubeapi.MarkTransient(fmt.Errorf("reading the lease of node %s: %w", n.Name, err))
+	}
+	at, _, _ = unstructured.NestedString(lease.Object, "spec", "renewTime")
+	seconds, _, _ := unstructured.NestedInt64(lease.Object, "spec", "leaseDurationSeconds")
+	return at, time.Duration(seconds) * time.Second, nil
+}

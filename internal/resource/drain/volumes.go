@@ -1,0 +1,119 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+func volumeRef(name string) kube.Ref {
+	return kube.Ref{APIVersion: "v1", Kind: "PersistentVolume", Name: name}
+}
+
+// requiredValues returns the values that every term of a volume's node affinity requires of some label or field. The
+// volume is tied to a node if they include the node's name. The key does not matter, because each driver has its own.
+func requiredValues(pv *corev1.PersistentVolume) []string {
+	affinity := pv.Spec.NodeAffinity
+	if affinity == nil || affinity.Required == nil {
+		return nil
+	}
+	var common []string
+	for i, term := range affinity.Required.NodeSelectorTerms {
+		var values []string
+		for _, r := range slices.Concat(term.MatchExpressions, term.MatchFields) {
+			if r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1 &&
+				(i == 0 || slices.Contains(common, r.Values[0])) {
+				values = append(values, r.Values[0])
+			}
+		}
+		common = values
+	}
+	return common
+}
+
+// describeVolume names a volume and its claim: "pvc-1234 (claim default/data)".
+func describeVolume(pv *corev1.PersistentVolume) string {
+	if claim := pv.Spec.ClaimRef; claim != nil {
+		return fmt.Sprintf("%s (claim %s)", pv.Name, kube.OneLine(claim.Namespace+"/"+claim.Name))
+	}
+	return pv.Name
+}
+
+// tiedVolumes describes the volumes that are tied to a node for which selected is true.
+func tiedVolumes(ctx context.Context, c *kube.Client, selected func(node string) bool) ([]string, error) {
+	var volumes []string
+	err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, func(pv *corev1.PersistentVolume) {
+		if slices.ContainsFunc(requiredValues(pv), selected) {
+			volumes = append(volumes, describeVolume(pv))
+		}
+	})
+	if err != nil {
+		return nil, kubeapi.MarkTransient(fmt.Errorf("listing PersistentVolumes: %w", err))
+	}
+	return volumes, nil
+}
+
+// tiedVolumesOf describes the volumes that tie a Pod to its node. It reads only the Pod's own volumes, because an
+// upgrade plans the drains of all nodes.
+func tiedVolumesOf(ctx context.Context, c *kube.Client, pod *corev1.Pod) ([]string, error) {
+	var volumes []string
+	for _, v := range pod.Spec.Volumes {
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		pv, err := boundVolume(ctx, c, pod.Namespace, v.PersistentVolumeClaim.ClaimName)
+		if err != nil && !kube.IsNotFound(err) {
+			return nil, kubeapi.MarkTransient(fmt.Errorf("reading the volumes of Pod %s: %w", kube.NameOf(pod), err))
+		}
+		if pv != nil && slices.Contains(requiredValues(pv), pod.Spec.NodeName) {
+			volumes = append(volumes, describeVolume(pv))
+		}
+	}
+	return volumes, nil
+}
+
+// boundVolume returns the volume of a claim, or nil if the claim is not bound.
+func boundVolume(ctx context.Context, c *kube.Client, namespace, name string) (*corev1.PersistentVolume, error) {
+	claim, err := kube.Read[corev1.PersistentVolumeClaim](ctx, c,
+		kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
+	if err != nil || claim.Spec.VolumeName == "" {
+		return nil, err
+	}
+	return kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(claim.Spec.VolumeName))
+}
+
+// maxVolumes is the number of volumes that the warning about a removal names.
+const maxVolumes = 20
+
+// volumesWarning returns the warning and remedy for the removal of a node, or "" if no volume is tied to the node.
+func volumesWarning(ctx context.Context, c *kube.Client, node string) (warning, remedy string, err error) {
+	volumes, err := tiedVolumes(ctx, c, func(name string) bool { return name == node })
+	if err != nil || len(volumes) == 0 {
+		return "", "", err
+	}
+	return fmt.Sprintf("%s on %s will be unavailable, and Pods that use %s will stay Pending: %s",
+			words.Count(len(volumes), "PersistentVolume"), node, words.Plural(len(volumes), "it", "them"),
+			words.Join(volumes, maxVolumes)),
+		"The data stays on the host's disk. Copy it elsewhere first, or delete the claims to get empty volumes on " +
+			"other nodes", nil
+}
+
+// immovablePods returns a warning about the volumes whose Pods are down while their nodes are drained, if any.
+func immovablePods(ctx context.Context, c *kube.Client) ([]string, error) {
+	nodes := map[string]bool{}
+	if err := c.EachNode(ctx, "", func(node *corev1.Node) { nodes[node.Name] = true }); err != nil {
+		return nil, kubeapi.MarkTransient(fmt.Errorf("listing nodes: %w", err))
+	}
+	volumes, err := tiedVolumes(ctx, c, func(name string) bool { return nodes[name] })
+	if err != nil || len(volumes) == 0 {
+		return nil, err
+	}
+	return []string{"Pods with volumes that are tied to a node are down while that node is drained; affected " +
+		"volumes: " + words.Join(volumes, kubeapi.MaxNames)}, nil
+}

@@ -1,0 +1,125 @@
+package firewall
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// DropRulesReport lists the firewall rules that block traffic between Pods. It reads nftables, which includes the rules
+// of iptables-nft, and skips every rule with a condition that it does not understand. Its result is a list of strings.
+type DropRulesReport struct {
+	// Ranges holds the addresses between which Pod traffic flows: the Pod CIDRs and the nodes.
+	Ranges []netip.Prefix `json:"ranges"`
+	// Ports holds the UDP ports of the network plugin's tunnels.
+	Ports []int `json:"ports,omitempty"`
+}
+
+// ID returns the same ID on every host.
+func (r DropRulesReport) ID() resource.ID { return resource.ID{Kind: "drop-rules", Name: "machine"} }
+
+// Limits of the result.
+const (
+	maxDropRules      = 10
+	maxDropRuleLength = 300
+)
+
+var (
+	// clusterRules matches the tables and chains of kube-proxy, the network plugins and Kubewright.
+	clusterRules = regexp.MustCompile(`(?i)^(kube|cali|flannel|cilium)`)
+	podLinks     = regexp.MustCompile(`^"?(cni0|flannel|cali|tunl0|vxlan)`)
+	// dropRule captures the conditions of a rule that drops or rejects packets.
+	dropRule = regexp.MustCompile(`^((?:[^"]|"[^"]*")*?)\b(?:drop|reject|xt target "?REJECT)\b`)
+	// neutralWords matches the parts of a rule that do not select packets, or that a UDP port implies.
+	neutralWords = regexp.MustCompile(`\b(counter|log( prefix "[^"]*")?|(meta l4proto|ip protocol) udp)( |$)`)
+	condition    = regexp.MustCompile(`^(ip6? [sd]addr|[io]if(?:name)?|udp dport) (\S+) *`)
+	passesOn     = regexp.MustCompile(`\b(accept|jump|goto|vmap|return)\b`)
+)
+
+// Look lists the tables one by one, because that of kube-proxy can be very large.
+func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	tables, err := env.Output(ctx, "nft", "list", "tables")
+	if err != nil {
+		return nil, err
+	}
+	list := []string{}
+	for line := range strings.Lines(tables) {
+		words := strings.Fields(line)
+		if len(words) != 3 || words[0] != "table" || clusterRules.MatchString(words[2]) || words[2] == "nat" {
+			continue
+		}
+		text, err := env.Output(ctx, "nft", "--stateless", "list", "table", words[1], words[2])
+		if err != nil {
+			return nil, err
+		}
+		for _, rule := range r.blockingRules(text) {
+			list = append(list, fmt.Sprintf("table %s %s, %.*s", words[1], words[2], maxDropRuleLength, rule))
+		}
+	}
+	return list[:min(len(list), maxDropRules)], nil
+}
+
+// blockingRules returns the rules in the listing of a table that block Pod traffic, each with its chain. A policy or a
+// rule without conditions counts only in a forward chain that lets no new connection pass before it.
+func (r DropRulesReport) blockingRules(table string) []string {
+	var list []string
+	var chain string
+	var blocksRest, dropPolicy bool
+	for line := range strings.Lines(table) {
+		line, _, _ = strings.Cut(strings.TrimSpace(line), ` comment "`)
+		name, opens := strings.CutPrefix(line, "chain ")
+		switch drop := dropRule.FindStringSubmatch(line); {
+		case opens:
+			chain, blocksRest, dropPolicy = strings.TrimSuffix(name, " {"), false, false
+		case chain == "" || clusterRules.MatchString(chain):
+		case strings.HasPrefix(line, "type "):
+			blocksRest, dropPolicy = strings.Contains(line, " hook forward "), strings.Contains(line, "policy drop")
+		case line == "}":
+			if blocksRest && dropPolicy {
+				list = append(list, "chain "+chain+": policy drop")
+			}
+			chain = ""
+		case drop != nil:
+			conditions := strings.TrimSpace(neutralWords.ReplaceAllString(drop[1], ""))
+			if conditions == "" && blocksRest || conditions != "" && r.selectsPods(conditions) {
+				list = append(list, "chain "+chain+": "+line)
+			}
+		case passesOn.MatchString(line) && !strings.HasPrefix(line, "ct state"):
+			blocksRest = false
+		}
+	}
+	return list
+}
+
+// selectsPods reports whether traffic between Pods can meet all the conditions of a rule.
+func (r DropRulesReport) selectsPods(conditions string) bool {
+	for conditions != "" {
+		m := condition.FindStringSubmatch(conditions)
+		if m == nil || !r.matches(m[1], m[2]) {
+			return false
+		}
+		conditions = conditions[len(m[0]):]
+	}
+	return true
+}
+
+func (r DropRulesReport) matches(field, value string) bool {
+	switch {
+	case field == "udp dport":
+		port, err := strconv.Atoi(value)
+		return err == nil && slices.Contains(r.Ports, port)
+	case !strings.HasSuffix(field, "addr"):
+		return podLinks.MatchString(value)
+	}
+	if a, err := netip.ParseAddr(value); err == nil {
+		value = netip.PrefixFrom(a, a.BitLen()).String()
+	}
+	p, err := netip.ParsePrefix(value)
+	return err == nil && slices.ContainsFunc(r.Ranges, p.Overlaps)
+}

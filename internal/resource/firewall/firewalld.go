@@ -1,0 +1,162 @@
+package firewall
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// The programs that configure firewalld while it runs and while it is stopped. A stopped firewalld needs the rules too:
+// it loads its permanent configuration at the next boot.
+const (
+	firewallCmd        = "firewall-cmd"
+	firewallOfflineCmd = "firewall-offline-cmd"
+)
+
+// firewalldStopped is the exit code of firewall-cmd(1) when firewalld is not running.
+const firewalldStopped = 252
+
+// daemonValue names the observed value that is "stopped" when firewalld is not running.
+const daemonValue = "daemon"
+
+// firewalldCommand returns the program that configures firewalld in the observed state.
+func firewalldCommand(o resource.Observed) string {
+	if o.Value(daemonValue) == "stopped" {
+		return firewallOfflineCmd
+	}
+	return firewallCmd
+}
+
+func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	state, err := env.Exec.Run(ctx, resource.Command{Name: firewallCmd, Args: []string{"--state"}})
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
+	if state.Code == firewalldStopped {
+		o.Values[daemonValue] = "stopped"
+	}
+	command := firewalldCommand(o)
+	in, err := f.record().Read(env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	zone, err := f.zone(ctx, env, command, in.Zone)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	o.Values["zone"] = zone
+	f, zone = f.forZone(zone), cmp.Or(zone, in.Zone)
+	if len(f.rules())+len(in.Was) == 0 {
+		return o, nil
+	}
+	now, err := firewalldRules(ctx, env, command, zone)
+	boot := now // the offline command lists the permanent configuration, and there is no other
+	if err == nil && command == firewallCmd {
+		boot, err = firewalldRules(ctx, env, command, zone, "--permanent")
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	for _, r := range f.rules() {
+		o.Values[r.key()] = r.firewalldState(now, boot)
+	}
+	for _, r := range f.unwanted(in) {
+		o.Values[obsoletePrefix+r.key()] = r.firewalldState(now, boot)
+	}
+	return o, nil
+}
+
+// firewalldRules lists the ports and protocols of a zone, and the trusted sources.
+func firewalldRules(ctx context.Context, env *resource.Env, command, zone string, flags ...string) ([]string, error) {
+	var open []string
+	for _, query := range [][]string{{"--zone=" + zone, "--list-ports"}, {"--zone=" + zone, "--list-protocols"},
+		{"--zone=trusted", "--list-sources"}} {
+		list, err := env.Output(ctx, command, slices.Concat(flags, query)...)
+		if err != nil {
+			return nil, err
+		}
+		open = append(open, strings.Fields(list)...)
+	}
+	return open, nil
+}
+
+// zone returns the zone that gets the ports, or "" for an interface in the default zone. recorded is the zone in which
+// Kubewright opened them before.
+func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded string) (string, error) {
+	standard, err := env.Output(ctx, command, "--get-default-zone")
+	if standard = strings.TrimSpace(standard); err != nil || f.Interface == "" {
+		return standard, err
+	}
+	out, err := env.Exec.Run(ctx,
+		resource.Command{Name: command, Args: []string{"--get-zone-of-interface=" + f.Interface}})
+	zone := strings.TrimSpace(out.Stdout)
+	switch {
+	case err != nil:
+		return "", err
+	case strings.Contains(out.Stdout+out.Stderr, "no zone"):
+		zone = ""
+	case out.Code != 0:
+		return "", fmt.Errorf("querying firewalld for the zone of %s: %s", f.Interface, out.Last())
+	}
+	if command == firewallOfflineCmd {
+		// Network services assign zones when firewalld starts, so its files may not name one. That is no reason to
+		// close the ports in the recorded zone.
+		zone = cmp.Or(networkManagerZone(ctx, env, f.Interface), zone, recorded)
+	}
+	if zone == standard {
+		return "", nil
+	}
+	return zone, nil
+}
+
+// networkManagerZone returns the zone that NetworkManager assigns to an interface. It returns "" if there is none, or
+// if NetworkManager is not installed, is not running, or does not manage the interface.
+func networkManagerZone(ctx context.Context, env *resource.Env, device string) string {
+	connection, err := env.Output(ctx, "nmcli", "--escape", "no", "--get-values", "GENERAL.CONNECTION",
+		"device", "show", device)
+	if connection = strings.TrimSpace(connection); err != nil || connection == "" {
+		return ""
+	}
+	zone, err := env.Output(ctx, "nmcli", "--get-values", "connection.zone",
+		"connection", "show", "--active", "id", connection)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(zone)
+}
+
+// firewalld adds or removes rules. It changes the runtime and the permanent configuration only where was shows the rule
+// as closed.
+func firewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
+	was map[string]string) error {
+	for _, permanent := range []bool{true, false} {
+		args := map[string][]string{}
+		for _, r := range rules {
+			w := was[r.key()]
+			if w == firewallClosed || w == firewallNow && permanent || w == firewallBoot && !permanent {
+				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
+			}
+		}
+		for kind, zone := range map[string]string{"port": zone, "protocol": zone, "source": "trusted"} {
+			if len(args[kind]) == 0 {
+				continue
+			}
+			all := append([]string{"--zone=" + zone}, args[kind]...)
+			switch {
+			case command == firewallOfflineCmd && !permanent:
+				continue // a stopped firewalld has no runtime configuration
+			case command == firewallCmd && permanent:
+				all = append([]string{"--permanent"}, all...)
+			}
+			if _, err := env.Output(ctx, command, all...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package firewall
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Forwarding lets packets from and to a CIDR pass the iptables FORWARD chain when its policy is DROP. Docker leaves
+// that policy in place until the next boot, and it drops packets even if other tables accept them. The policy is not
+// changed, and the rules are appended after all others.
+type Forwarding struct {
+	Range string `json:"range"` // "10.244.0.0/16"
+}
+
+// ID identifies the resource by its CIDR.
+func (f Forwarding) ID() resource.ID { return resource.ID{Kind: "forwarding", Name: f.Range} }
+
+func (f Forwarding) program() string {
+	if strings.Contains(f.Range, ":") {
+		return "ip6tables"
+	}
+	return "iptables"
+}
+
+// inspect reports whether the policy is DROP, and which rules are present and missing. If iptables cannot list the
+// chain, the machine is assumed to have none.
+func (f Forwarding) inspect(ctx context.Context, env *resource.Env) (drops bool, has, lacks []string, err error) {
+	said, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, nil, nil, err
+	}
+	lines := strings.Split(said.Stdout, "\n")
+	for _, side := range []string{"-s", "-d"} {
+		rule := "FORWARD " + side + " " + sourceName(f.Range) + " -m comment --comment kubewright -j ACCEPT"
+		if slices.Contains(lines, "-A "+rule) {
+			has = append(has, rule)
+		} else {
+			lacks = append(lacks, rule)
+		}
+	}
+	return slices.Contains(lines, "-P FORWARD DROP"), has, lacks, nil
+}
+
+// Observe returns Absent if the packets are dropped.
+func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	drops, _, lacks, err := f.inspect(ctx, env)
+	if drops && len(lacks) > 0 {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	return resource.Observed{State: resource.Present}, err
+}
+
+// Diff reports that the packets will be accepted.
+func (f Forwarding) Diff(o resource.Observed) []resource.Change {
+	if o.State != resource.Absent {
+		return nil
+	}
+	return []resource.Change{{What: "Pod traffic", Old: "dropped", New: "accepted",
+		Why: "the FORWARD chain of " + f.program() + " has the policy DROP, which Docker sets"}}
+}
+
+// Apply appends the rules.
+func (f Forwarding) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	_, _, lacks, err := f.inspect(ctx, env)
+	return errors.Join(err, f.change(ctx, env, "-A", lacks))
+}
+
+// Undo deletes the rules.
+func (f Forwarding) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	_, has, _, err := f.inspect(ctx, env)
+	return errors.Join(err, f.change(ctx, env, "-D", has))
+}
+
+func (f Forwarding) change(ctx context.Context, env *resource.Env, verb string, rules []string) error {
+	for _, rule := range rules {
+		if _, err := env.Output(ctx, f.program(), strings.Fields("-w 5 "+verb+" "+rule)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Empty calls Undo. It covers a resource that needed no change at first but has added rules since.
+func (f Forwarding) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+	return f.Undo(ctx, env, previous)
+}

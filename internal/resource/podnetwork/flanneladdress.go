@@ -1,0 +1,137 @@
+package podnetwork
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// FlannelAddress ensures that flannel uses the second address of a dual-stack node. A flag can name only the first
+// address. Without an annotation on the Node, flannel picks any address of the other IP family on the same interface,
+// which may be a virtual IP or unreachable for other nodes.
+type FlannelAddress struct {
+	// Node is the name of the node.
+	Node string `json:"node"`
+	// API is accessed with the kubelet's credentials.
+	API     kubeapi.API `json:"api"`
+	Address netip.Addr  `json:"address"`
+	// Joining is set if the kubelet has no credentials yet. Apply then waits for the node to register.
+	Joining bool `json:"joining,omitempty"`
+}
+
+// flannelPrefix starts the names of flannel's annotations (pkg/subnet/kube/annotations.go).
+const flannelPrefix = "flannel.alpha.coreos.com/"
+
+// ID is named after the node.
+func (f FlannelAddress) ID() resource.ID { return resource.ID{Kind: "flannel-address", Name: f.Node} }
+
+// annotations returns the name of the annotation that flanneld reads at startup, and the name of the annotation in
+// which it announces its address.
+func (f FlannelAddress) annotations() (configured, announced string) {
+	name := "public-ip"
+	if f.Address.Is6() {
+		name = "public-ipv6"
+	}
+	return flannelPrefix + "node-" + name, flannelPrefix + name
+}
+
+// flannelAddresses is the observation of a FlannelAddress. An address is invalid if its annotation is missing.
+type flannelAddresses struct {
+	Configured netip.Addr `json:"configured,omitzero"`
+	Announced  netip.Addr `json:"announced,omitzero"`
+}
+
+// Observe records flannelAddresses. A Node that does not exist yet is Absent. Observe records nothing if the API is
+// unreachable.
+func (f FlannelAddress) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	live, asked, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
+	switch {
+	case !asked && !f.Joining:
+		return resource.Observed{State: resource.Present}, err
+	case live == nil:
+		return resource.Observed{State: resource.Absent}.WithDetails(flannelAddresses{}), err
+	}
+	configured, announced := f.annotations()
+	var d flannelAddresses
+	d.Configured, _ = netip.ParseAddr(live.Annotations[configured])
+	if live.Annotations[announced+"-overwrite"] == "" { // users set this for a node behind NAT
+		d.Announced, _ = netip.ParseAddr(live.Annotations[announced])
+	}
+	return resource.Observed{State: resource.Present}.WithDetails(d), nil
+}
+
+// needsRestart reports whether flanneld has announced a different address.
+func (f FlannelAddress) needsRestart(d *flannelAddresses) bool {
+	return d.Announced.IsValid() && d.Announced != f.Address
+}
+
+// Diff reports the annotation, and the restart of flannel if it uses a different address.
+func (f FlannelAddress) Diff(o resource.Observed) []resource.Change {
+	d := resource.DetailsOf[*flannelAddresses](o)
+	if d == nil {
+		return nil
+	}
+	var changes []resource.Change
+	if d.Configured != f.Address {
+		configured, _ := f.annotations()
+		changes = append(changes, resource.Change{What: "annotation " + configured, New: f.Address.String()})
+	}
+	if f.needsRestart(d) {
+		changes = append(changes, resource.Change{What: "address that flannel announces", Old: d.Announced.String(),
+			New: f.Address.String(), Why: "flannel is restarted", Disturbs: true})
+	}
+	return changes
+}
+
+// Apply waits for the Node and annotates it. If flanneld uses a different address, Apply restarts it once, and waits
+// until it has announced the right one.
+func (f FlannelAddress) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	restarted := false
+	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime, func(ctx context.Context) (string, error) {
+		o, err := f.Observe(ctx, env)
+		switch d := resource.DetailsOf[*flannelAddresses](o); {
+		case err != nil:
+			return "", err
+		case d == nil || o.State == resource.Absent:
+			return "the node is not registered, or no API server responds", nil
+		case d.Configured != f.Address:
+			return "annotating the node", f.annotate(ctx, env)
+		case !f.needsRestart(d):
+			return "", nil
+		case !restarted:
+			restarted = true
+			return "restarting flannel", restartFlannel(ctx, env)
+		}
+		return "flannel still announces a different address", nil
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("timed out after %s setting flannel's address on node %s to %s: %s; see \"journalctl -u "+
+			"kubelet\" and \"kubectl -n %s logs\"", kubenode.RegisterTime, f.Node, f.Address, why, flannelNamespace)
+	}
+	return err
+}
+
+func (f FlannelAddress) annotate(ctx context.Context, env *resource.Env) error {
+	c, err := kubenode.AsKubelet(ctx, env, f.API, f.Node)
+	if err != nil {
+		return err
+	}
+	configured, _ := f.annotations()
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"annotations": map[string]any{configured: f.Address}}})
+	if err != nil {
+		return err
+	}
+	if _, err := c.Patch(ctx, kube.NodeRef(f.Node), types.MergePatchType, patch); err != nil {
+		return kubeapi.MarkTransient(fmt.Errorf("annotating node %s: %w", f.Node, err))
+	}
+	return nil
+}

@@ -1,0 +1,327 @@
+package podnetwork
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// PodAddresses ensures that a host's Pods, and the bridge that connects them, have addresses in the node's Pod CIDR. A
+// node that is registered again gets a different Pod CIDR, and other nodes have no route to addresses in the old one.
+// The old CIDR is not restored, because it may belong to another node by now.
+type PodAddresses struct {
+	// Node is the name of the node.
+	Node string `json:"node"`
+	// API is accessed with the kubelet's credentials.
+	API kubeapi.API `json:"api"`
+	// Network is the name of the CNI configuration, under which the host-local plugin stores address leases.
+	Network string `json:"network"`
+	// Bridge is the name of the bridge interface: "cni0".
+	Bridge string `json:"bridge"`
+	// Policy is set if Calico connects the Pods instead of the bridge, which Calico needs to enforce NetworkPolicies.
+	// Pods that were connected by the other method are also replaced.
+	Policy bool `json:"policy,omitempty"`
+}
+
+// ID is named after the node.
+func (p PodAddresses) ID() resource.ID { return resource.ID{Kind: "pod-addresses", Name: p.Node} }
+
+// strays holds the bridge addresses and Pods that are outside the node's Pod CIDRs.
+type strays struct {
+	ranges    []netip.Prefix
+	addresses []netip.Prefix // addresses of the bridge
+	gateways  []netip.Prefix // addresses that the bridge lacks
+	strayPods
+}
+
+// strayPods holds the Pods that must be replaced.
+type strayPods struct {
+	// managed are the Pods that a controller will replace.
+	managed []*corev1.Pod
+	// unmanaged are the names of the Pods that nothing would re-create.
+	unmanaged []string
+	// leases maps host-local's lease files to sandbox IDs, for Pods connected by the wrong method.
+	leases map[string]string
+}
+
+// findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
+// exist, or the API is unreachable.
+func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read kube.Freshness) (strays, error) {
+	ranges, err := ownPodCIDRs(ctx, env, p.API, p.Node, read)
+	if err != nil || len(ranges) == 0 {
+		return strays{}, err
+	}
+	found := strays{ranges: ranges}
+	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.unmanaged) > 0 {
+		return found, err // the remaining Pods still need the bridge as their gateway
+	}
+	addresses, err := env.Kernel.Addresses(p.Bridge)
+	if err != nil {
+		return strays{}, fmt.Errorf("listing the addresses of %s: %w", p.Bridge, err)
+	}
+	if found.gateways, err = p.missingGateways(env, ranges, addresses); err != nil {
+		return strays{}, err
+	}
+	found.addresses = slices.DeleteFunc(addresses, func(a netip.Prefix) bool { return within(found.ranges, a.Addr()) })
+	return found, nil
+}
+
+// missingGateways returns the addresses that Pods on the bridge use as their gateway, and that the bridge lacks. The
+// bridge plugin adds them only when the next Pod starts.
+func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Prefix) ([]netip.Prefix, error) {
+	var missing []netip.Prefix
+	for _, r := range ranges {
+		if gateway := netip.PrefixFrom(r.Addr().Next(), r.Bits()); !slices.Contains(has, gateway) {
+			missing = append(missing, gateway)
+		}
+	}
+	if len(missing) == 0 || p.Policy {
+		return nil, nil
+	}
+	links, err := env.Kernel.Links()
+	if err != nil || !slices.Contains(links, p.Bridge) {
+		return nil, err
+	}
+	leases, err := readLeases(env, container.LeaseDir(p.Network))
+	return slices.DeleteFunc(missing, func(gateway netip.Prefix) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(leases)), gateway.Contains)
+	}), err
+}
+
+// ownPodCIDRs returns the Pod CIDRs of the host's Node. It returns none if the Node does not exist or the API is
+// unreachable.
+func ownPodCIDRs(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
+	[]netip.Prefix, error,
+) {
+	live, _, err := kubenode.ReadOwn(ctx, env, a, node, read)
+	if err != nil || live == nil {
+		return nil, err
+	}
+	var ranges []netip.Prefix
+	for _, text := range kubenode.PodRanges(live) {
+		r, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, fmt.Errorf("parsing the Pod CIDR of node %s: %w", node, err)
+		}
+		ranges = append(ranges, r)
+	}
+	return ranges, nil
+}
+
+func within(ranges []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(a) })
+}
+
+// pods returns the running Pods that have an address outside the Pod CIDRs or are connected by the wrong method.
+func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
+	running, leases, err := p.sandboxes(ctx, env, ranges)
+	if err != nil || len(running) == 0 {
+		return strayPods{}, err // the usual case, which needs no API request
+	}
+	c, err := kubenode.AsKubelet(ctx, env, p.API, p.Node)
+	if err != nil {
+		return strayPods{}, err
+	}
+	pods, err := c.PodsOn(ctx, p.Node)
+	if err != nil {
+		return strayPods{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
+	}
+	found := sortStrays(running, pods)
+	found.leases = leases
+	return found, nil
+}
+
+// sortStrays separates Pods that have a controller from those that nothing would re-create. It ignores Pods that were
+// deleted from the API, which the kubelet is already stopping. Static Pods are recognized by annotation, because their
+// mirror Pods have different UIDs.
+func sortStrays(running []*cri.PodSandbox, pods []*corev1.Pod) strayPods {
+	var found strayPods
+	for _, s := range running {
+		i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool {
+			return string(pod.UID) == s.GetLabels()["io.kubernetes.pod.uid"]
+		})
+		switch {
+		case i >= 0 && metav1.GetControllerOfNoCopy(pods[i]) != nil:
+			found.managed = append(found.managed, pods[i])
+		case i >= 0, s.GetAnnotations()["kubernetes.io/config.source"] == "file":
+			found.unmanaged = append(found.unmanaged, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
+		}
+	}
+	slices.SortFunc(found.managed, kube.CompareNames)
+	slices.Sort(found.unmanaged)
+	return found
+}
+
+// strayDetails is the observation of a PodAddresses.
+type strayDetails struct {
+	// Ranges are the node's Pod CIDRs. Bridge lists the other networks in which the bridge has an address.
+	Ranges []string `json:"ranges,omitempty"`
+	Bridge []string `json:"bridge,omitempty"`
+	// Gateways are the addresses that the bridge lacks.
+	Gateways []netip.Prefix `json:"gateways,omitempty"`
+	// Pods are the stray Pods that have a controller.
+	Pods []string `json:"pods,omitempty"`
+	// Why is the reason to replace Pods that are connected by the wrong method.
+	Why string `json:"why,omitempty"`
+}
+
+// Observe records strayDetails. Stray Pods without a controller only cause a warning, because the user must re-create
+// them.
+func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	found, err := p.findStrays(ctx, env, kube.Cached)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	d := strayDetails{Gateways: found.gateways}
+	for _, r := range found.ranges {
+		d.Ranges = append(d.Ranges, r.String())
+	}
+	for _, a := range found.addresses {
+		d.Bridge = append(d.Bridge, a.Masked().String())
+	}
+	for _, pod := range found.managed {
+		d.Pods = append(d.Pods, kube.NameOf(pod))
+	}
+	switch {
+	case len(found.leases) > 0 && p.Policy:
+		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
+	case len(found.leases) > 0:
+		d.Why = "they were connected by Calico, which the cluster no longer uses"
+	}
+	o := resource.Observed{State: resource.Present}.WithDetails(d)
+	if len(found.unmanaged) > 0 {
+		o.Warning = words.Join(found.unmanaged, kubeapi.MaxNames) + ": " + cmp.Or(d.Why,
+			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+
+				strings.Join(d.Ranges, ", ")+" now")
+		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
+	}
+	return o, nil
+}
+
+// Diff reports the change to the bridge and the Pods that are re-created.
+func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
+	var changes []resource.Change
+	d := resource.DetailsOf[strayDetails](o)
+	ranges := strings.Join(d.Ranges, ", ")
+	if len(d.Bridge) > 0 {
+		changes = append(changes, resource.Change{
+			What: "Pod CIDR of " + p.Bridge, Old: strings.Join(d.Bridge, ", "), New: ranges,
+			Why: "the node was registered again and got a different Pod CIDR",
+		})
+	}
+	for _, gateway := range d.Gateways {
+		changes = append(changes, resource.Change{What: "address of " + p.Bridge, New: gateway.String(),
+			Why: "the node's Pods use it as their gateway"})
+	}
+	if len(d.Pods) > 0 {
+		changes = append(changes, resource.Change{
+			What: "Pods", Old: strings.Join(d.Pods, ", "), New: "re-created", Disturbs: true,
+			Why: cmp.Or(d.Why, "their addresses are outside the node's Pod CIDR, "+ranges+
+				", so other nodes cannot reach them"),
+		})
+	}
+	return changes
+}
+
+// Apply evicts the stray Pods, waits until they have terminated, and corrects the addresses of the bridge.
+func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	found, err := p.findStrays(ctx, env, kube.Current)
+	if err != nil {
+		return err
+	}
+	if len(found.managed) > 0 {
+		if err := errors.Join(p.evictAll(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
+			return err
+		}
+		// A new Pod may have changed the bridge.
+		if found, err = p.findStrays(ctx, env, kube.Current); err != nil {
+			return err
+		}
+	}
+	for _, a := range found.addresses {
+		if err := env.Kernel.RemoveAddress(p.Bridge, a); err != nil {
+			return fmt.Errorf("removing address %s from %s: %w", a, p.Bridge, err)
+		}
+	}
+	for _, a := range found.gateways {
+		if err := env.Kernel.AddAddress(p.Bridge, a); err != nil {
+			return fmt.Errorf("adding address %s to %s: %w", a, p.Bridge, err)
+		}
+	}
+	return nil
+}
+
+// evictAll evicts stray Pods until none with a controller remains.
+func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
+	var remedies []string
+	why, err := resource.Poll(ctx, env, drain.EvictRetryInterval, drain.DefaultTimeout, func(ctx context.Context) (string, error) {
+		why, fixes, err := p.evictOnce(ctx, env, ranges)
+		remedies = fixes
+		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
+			return err.Error(), nil
+		}
+		return why, err
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("timed out after %s waiting for Pods to be replaced: %s. %s",
+			drain.DefaultTimeout, why, strings.Join(append(remedies, "Run the command again to continue"), ". "))
+	}
+	return err
+}
+
+// evictOnce tries to evict each stray Pod that is not terminating yet. It returns a description of the remaining Pods
+// and suggested fixes.
+func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
+	left string, remedies []string, err error,
+) {
+	found, err := p.pods(ctx, env, ranges)
+	if err != nil || len(found.managed) == 0 {
+		return "", nil, err
+	}
+	c, err := kubenode.AsKubelet(ctx, env, p.API, p.Node)
+	if err != nil {
+		return "", nil, err
+	}
+	var whys []string
+	for _, pod := range found.managed {
+		var why, remedy string
+		if pod.DeletionTimestamp != nil {
+			why, remedy = drain.ExplainTerminating(pod, "", env.Kernel.Now())
+		} else {
+			why, remedy = drain.ExplainRefusal(evictStray(ctx, c, pod))
+		}
+		whys = append(whys, kube.NameOf(pod)+" "+why)
+		if remedy != "" && !slices.Contains(remedies, remedy) {
+			remedies = append(remedies, remedy)
+		}
+	}
+	return words.Join(whys, kubeapi.MaxNames), remedies, nil
+}
+
+// evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a
+// kubelet on its own node. An unready Pod is deleted regardless of its budget: it can never become ready with its
+// address, and the budget may be waiting for exactly that Pod.
+func evictStray(ctx context.Context, c *kube.Client, pod *corev1.Pod) error {
+	err := c.Evict(ctx, pod)
+	if kube.BudgetCause(err) != "" && kube.PodCondition(pod, corev1.PodReady).Status == corev1.ConditionFalse {
+		return c.DeleteGracefully(ctx, pod)
+	}
+	return err
+}

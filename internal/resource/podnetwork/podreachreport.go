@@ -1,0 +1,120 @@
+package podnetwork
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+// PodReachReport probes targets from the network namespace of a Pod on the machine, as the Pod's containers would. Its
+// result is a PodReachFound.
+type PodReachReport struct {
+	// Restricted lists namespaces whose Pods may be blocked from the targets on purpose. Their Pods are never used.
+	Restricted []string         `json:"restricted,omitempty"`
+	Targets    []measure.Target `json:"targets"`
+	// HostTargets are probed from the host's own network.
+	HostTargets []measure.Target `json:"hostTargets,omitempty"`
+}
+
+// PodReachFound describes which targets a Pod can reach.
+type PodReachFound struct {
+	// Namespace and Pod identify the Pod that the probes ran from. They are empty if no Pod has its own network
+	// namespace.
+	Namespace string `json:"namespace,omitempty"`
+	Pod       string `json:"pod,omitempty"`
+	// Reached holds one result per target, in the same order.
+	Reached []measure.Reached `json:"reached,omitempty"`
+	// HostReached holds one result per host target, in the same order.
+	HostReached []measure.Reached `json:"hostReached,omitempty"`
+}
+
+// maxReachPods is the number of Pods tried per machine. One Pod is not enough, because it may have special networking,
+// such as a VPN.
+const maxReachPods = 2
+
+// ID returns the same ID on every host.
+func (r PodReachReport) ID() resource.ID { return resource.ID{Kind: "pod-reach", Name: "machine"} }
+
+// Look probes from a Pod and from the host at the same time.
+func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	var fromHost []measure.Reached
+	var hostErr error
+	var probing sync.WaitGroup
+	if len(r.HostTargets) > 0 {
+		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, "", r.HostTargets) })
+	}
+	found, err := r.probeFromPod(ctx, env)
+	probing.Wait()
+	if err = cmp.Or(err, hostErr); err != nil {
+		return nil, err
+	}
+	found.HostReached = fromHost
+	return found, nil
+}
+
+// probeFromPod probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every
+// target, it tries another and returns the better result.
+func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (PodReachFound, error) {
+	pods, err := env.CRI.Pods(ctx, nil)
+	if err != nil {
+		return PodReachFound{}, err
+	}
+	pods = slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
+		return p.GetState() != cri.PodSandboxState_SANDBOX_READY ||
+			slices.Contains(r.Restricted, p.GetMetadata().GetNamespace())
+	})
+	slices.SortStableFunc(pods, func(a, b *cri.PodSandbox) int {
+		others := func(p *cri.PodSandbox) int {
+			// kube-system Pods are unlikely to be cut off from the cluster network.
+			if p.GetMetadata().GetNamespace() == metav1.NamespaceSystem {
+				return 0
+			}
+			return 1
+		}
+		return cmp.Or(cmp.Compare(others(a), others(b)), cmp.Compare(a.GetCreatedAt(), b.GetCreatedAt()))
+	})
+	var best PodReachFound
+	var failed []error
+	fewest, tried := len(r.Targets)+1, 0
+	for _, p := range pods {
+		network, err := env.CRI.Network(ctx, p.GetId())
+		var reached []measure.Reached
+		if err == nil && network != "" {
+			reached, err = env.Measure.Reach(ctx, network, r.Targets)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return PodReachFound{}, ctx.Err()
+		case err != nil: // the Pod may have exited in the meantime
+			failed = append(failed, err)
+			continue
+		case network == "":
+			continue
+		}
+		missed := 0
+		for _, t := range reached {
+			if t.Obstacle != "" {
+				missed++
+			}
+		}
+		if missed < fewest {
+			of := p.GetMetadata()
+			fewest, best = missed, PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
+		}
+		if tried++; fewest == 0 || tried == maxReachPods {
+			break
+		}
+	}
+	if best.Pod == "" && len(failed) > 0 {
+		return PodReachFound{}, errors.Join(failed...)
+	}
+	return best, nil
+}
