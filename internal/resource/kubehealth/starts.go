@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // Stage is the step at which the start of a Pod fails.
@@ -83,10 +83,7 @@ func (a startAnalysis) add(p *corev1.Pod) {
 
 // isStarting reports whether a Pod on a node lacks a status, a sandbox or a container. Only such a Pod can be stuck.
 func isStarting(p *corev1.Pod) bool {
-	waits := func(c corev1.ContainerStatus) bool { return c.State.Waiting != nil }
-	return p.Spec.NodeName != "" && (p.Status.StartTime == nil || lacksSandbox(p) ||
-		slices.ContainsFunc(p.Status.InitContainerStatuses, waits) ||
-		slices.ContainsFunc(p.Status.ContainerStatuses, waits))
+	return p.Spec.NodeName != "" && (p.Status.StartTime == nil || lacksSandbox(p) || kube.FirstWaiting(p).Failed())
 }
 
 func lacksSandbox(p *corev1.Pod) bool {
@@ -178,16 +175,12 @@ func hasSpecialSandbox(p *corev1.Pod, message string) bool {
 }
 
 func (a startAnalysis) judgeContainer(p *corev1.Pod, c corev1.ContainerStatus) verdict {
-	w := c.State.Waiting
-	if w == nil {
-		return verdict{}
-	}
-	message := resource.WithReason(w.Reason, w.Message)
-	switch w.Reason {
-	case "ImageInspectError":
+	w := kube.Waiting(c)
+	switch message := w.Message; w.Reason {
+	case condition.ImageUnreadable:
 		return verdict{Image, isStorageFault(message), message}
-	case "ErrImagePull", "ImagePullBackOff":
-		if isStorageFault(message) || strings.Contains(message, "read-only file system") {
+	case condition.ImagePullFailed:
+		if isStorageFault(message) || w.Is(condition.DiskError) {
 			return verdict{Image, true, message}
 		}
 		// If the image runs elsewhere, its name is right. The node may lack a route, a mirror or credentials.
@@ -195,7 +188,7 @@ func (a startAnalysis) judgeContainer(p *corev1.Pod, c corev1.ContainerStatus) v
 		if a.running[c.Image] && unready > pullRetries {
 			return verdict{Image, false, message}
 		}
-	case "CreateContainerError", "RunContainerError":
+	case condition.ContainerFailed:
 		if isStorageFault(message) {
 			return verdict{Container, true, message}
 		}

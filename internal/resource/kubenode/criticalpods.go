@@ -48,8 +48,8 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 				continue
 			}
 			why := fmt.Sprintf("Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
-			if w := s.State.Waiting; w != nil {
-				why += ": " + resource.WithReason(w.Reason, w.Message)
+			if w := kube.Waiting(s); w.Failed() {
+				why += ": " + w.Message
 			}
 			// A kubelet may not read events, so only the node's conditions can be quoted.
 			return c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Node)), nil

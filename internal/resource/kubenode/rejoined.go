@@ -104,10 +104,8 @@ func (p Rejoined) checkPods(ctx context.Context, env *resource.Env, pods []*core
 
 // notRunning returns the reason why a Pod is not ready, or why its containers do not run on this host.
 func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string {
-	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if w := s.State.Waiting; w != nil {
-			return "is not ready: " + resource.WithReason(w.Reason, w.Message)
-		}
+	if w := kube.FirstWaiting(pod); w.Failed() {
+		return "is not ready: " + w.Message
 	}
 	if !kube.IsPodReady(pod) {
 		return "is not ready"

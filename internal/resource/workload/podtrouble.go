@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -108,12 +109,12 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
 // containerTrouble explains from a container's status why it is not running, and reports whether it crashed without a
 // termination message.
 func containerTrouble(c corev1.ContainerStatus) (why string, rank int, silent bool) {
-	if w := c.State.Waiting; w != nil && w.Reason != "" {
-		if w.Reason == "ContainerCreating" || w.Reason == "PodInitializing" {
-			return w.Reason, rankStarting, false
+	if w := kube.Waiting(c); w.Failed() {
+		if w.Reason == condition.Starting {
+			return w.Message, rankStarting, false
 		}
 		why, said := lastTermination(c)
-		return resource.WithReason(w.Reason, w.Message) + why, rankStuck, !said
+		return w.Message + why, rankStuck, !said
 	}
 	if t := c.State.Terminated; t != nil && t.ExitCode != 0 {
 		why := resource.WithReason(t.Reason, fmt.Sprintf("exited with code %d", t.ExitCode))
