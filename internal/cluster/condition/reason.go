@@ -7,7 +7,7 @@ type Reason string
 const (
 	NotChecked       Reason = "NotChecked"       // the state could not be queried
 	NotFound         Reason = "NotFound"         // an object or a file does not exist
-	NotReady         Reason = "NotReady"         // the subject reports that it is not ready, or has not become ready yet
+	NotReady         Reason = "NotReady"         // the subject is not ready
 	NoResponse       Reason = "NoResponse"       // a server did not respond in time
 	ConnectionFailed Reason = "ConnectionFailed" // a connection to a server failed
 	Starting         Reason = "Starting"         // a container is being created
@@ -43,7 +43,7 @@ const (
 	Denied            Reason = "Denied"            // a working webhook or policy denies a particular object
 	OverQuota         Reason = "OverQuota"         // a ResourceQuota has no room for an object
 	WebhookFailed     Reason = "WebhookFailed"     // the API server cannot call a webhook
-	PolicyBroken      Reason = "PolicyBroken"      // an admission policy cannot be evaluated, usually for lack of parameters
+	PolicyBroken      Reason = "PolicyBroken"      // an admission policy cannot be evaluated for any object
 	DependencyMissing Reason = "DependencyMissing" // a Pod's ServiceAccount or PriorityClass does not exist
 )
 
@@ -68,7 +68,7 @@ const (
 	InotifyExhausted    Reason = "InotifyExhausted"    // the kernel's inotify watches are used up
 	DatabaseFull        Reason = "DatabaseFull"        // the etcd database has reached its quota
 	CertificateExpired  Reason = "CertificateExpired"  // a certificate has expired or is invalid
-	CertificateRejected Reason = "CertificateRejected" // the other side of a connection rejects a certificate as expired
+	CertificateRejected Reason = "CertificateRejected" // a peer rejects a certificate as expired
 	ClockSkew           Reason = "ClockSkew"           // a clock is wrong
 	PortInUse           Reason = "PortInUse"           // another process listens on a port
 	BindFailed          Reason = "BindFailed"          // a server cannot listen on its address
