@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // Refusal describes why admission control rejected a request.
@@ -33,32 +35,60 @@ const (
 	byValidation  = "the API server"
 )
 
-// refusalPatterns match the messages of the admission plugins of Kubernetes v1.37. The first group is the name.
+// refusalPatterns match the messages of the admission plugins of Kubernetes v1.37, which share a few status codes. The
+// first group is the name. Denials come first, because the rest of their message is arbitrary. A row without a kind is
+// no Refusal: it ends when a controller or a later request has done its work.
 var refusalPatterns = []struct {
+	reason        condition.Reason
 	kind, pattern string
-	unreachable   bool
 }{
-	{byWebhook, `admission webhook "([^"]+)" denied the request`, false},
-	{byWebhook, `failed calling webhook "([^"]+)"`, true},
-	{byPolicy, `(?:ValidatingAdmissionPolicy|policy) '([^']+)'(?: with binding '[^']*')? denied request`, false},
-	{byQuota, `(?:exceeded|failed) quota: ([^,: ]+)`, false},
-	{byQuota, `insufficient quota to ()`, false},
-	{byLimitRange, `(?:usage|limit to request ratio) per (?:Container|Pod) ()`, false},
-	{byPodSecurity, `violates PodSecurity ()`, false},
+	{condition.Denied, byWebhook, `admission webhook "([^"]+)" denied the request`},
+	{condition.PolicyBroken, byPolicy, policyDenial + `: failed to configure`},
+	{condition.Denied, byPolicy, policyDenial},
+	{condition.WebhookFailed, byWebhook, `failed calling webhook "([^"]+)"`},
+	{condition.OverQuota, byQuota, `exceeded quota: ([^,: ]+)`},
+	{condition.Denied, byQuota, `failed quota: ([^,: ]+)|insufficient quota to `},
+	{condition.Denied, byLimitRange, `(?:usage|limit to request ratio) per (?:Container|Pod) ()`},
+	{condition.Denied, byPodSecurity, `violates PodSecurity ()`},
+	{condition.OverQuota, "", `status unknown for quota()`},
+	{condition.DependencyMissing, "", `error looking up service account.*not found|no PriorityClass with name()`},
+	{condition.NotChecked, "", ` cannot (?:patch|create) resource ()`}, // RBAC, which precedes admission
+}
+
+const policyDenial = `(?:ValidatingAdmissionPolicy|policy) '([^']+)'(?: with binding '[^']*')? denied request`
+
+// classifyAdmission returns the reason why a request failed, and the refusal if there is one.
+func classifyAdmission(err error) (condition.Reason, Refusal) {
+	if s, ok := errors.AsType[*apierrors.StatusError](err); ok {
+		for _, p := range refusalPatterns {
+			if m := regexp.MustCompile(p.pattern).FindStringSubmatch(s.Error()); m != nil {
+				return p.reason, Refusal{Kind: p.kind, Name: OneLine(m[1]), Message: OneLine(s.Error()),
+					Unreachable: p.reason == condition.WebhookFailed}
+			}
+		}
+	}
+	switch {
+	case apierrors.IsForbidden(err):
+		return condition.Denied, Refusal{}
+	case apierrors.IsTimeout(err):
+		return condition.NoResponse, Refusal{}
+	}
+	return condition.NotChecked, Refusal{}
 }
 
 // RefusalOf returns the refusal that caused err, or nil if err does not come from admission control.
 func RefusalOf(err error) *Refusal {
-	s, ok := errors.AsType[*apierrors.StatusError](err)
-	if !ok {
-		return nil
-	}
-	for _, p := range refusalPatterns {
-		if m := regexp.MustCompile(p.pattern).FindStringSubmatch(s.Error()); m != nil {
-			return &Refusal{Kind: p.kind, Name: OneLine(m[1]), Message: OneLine(s.Error()), Unreachable: p.unreachable}
-		}
+	if _, r := classifyAdmission(err); r.Kind != "" {
+		return &r
 	}
 	return nil
+}
+
+// Rejection classifies the error of a request that writes an object. The reason is one of admission control,
+// NoResponse, as when a webhook hangs, or NotChecked if the error says nothing about admission.
+func Rejection(err error) condition.Condition {
+	reason, r := classifyAdmission(err)
+	return condition.New(reason, "", OneLine(err.Error())).WithPeers(r.Name)
 }
 
 // By names the source of the refusal: "webhook pods.example.com".

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
@@ -14,18 +15,18 @@ import (
 func (c *checker) addAdmissionFindings() (unchecked string) {
 	var outages []admissionOutage
 	for _, p := range c.rejected {
-		hooks := c.webhooksBehind(p.Rejection, kubehealth.CreatePods)
+		hooks := c.webhooksBehind(p.Condition, kubehealth.CreatePods)
 		switch {
-		case p.Cause == kubehealth.WebhookFailed || p.Cause == kubehealth.TimedOut && len(hooks) > 0:
+		case p.Reason == condition.WebhookFailed || p.Reason == condition.NoResponse && len(hooks) > 0:
 			outages = addOutage(outages, c.webhookOutage(p, hooks), p.Namespace)
-		case p.Cause == kubehealth.PolicyBroken:
+		case p.Reason == condition.PolicyBroken:
 			outages = addOutage(outages, admissionOutage{cause: ": " + p.Message, remedy: "Create the parameters of " +
 				"that admission policy, or delete its binding"}, p.Namespace)
-		case p.Cause == kubehealth.TimedOut || p.Cause == kubehealth.Inconclusive:
+		case p.Reason == condition.NoResponse || p.Reason == condition.NotChecked:
 			unchecked = p.Message
-		case p.Cause == kubehealth.DependencyMissing:
+		case p.Reason == condition.DependencyMissing:
 			c.addDependencyFinding(p)
-		case p.Cause == kubehealth.Denied && p.Workload != "":
+		case p.Reason == condition.Denied && p.Workload != "":
 			by := ""
 			if len(hooks) > 0 {
 				by = " by " + c.blame(hooks)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
@@ -62,9 +63,9 @@ func TestCheckFindings(t *testing.T) {
 		l.Fresh, l.Age = false, 74*time.Second
 		return l
 	}
-	reject := func(w *world, namespace, workload string, cause kubehealth.Cause, message string) {
+	reject := func(w *world, namespace, workload string, cause condition.Reason, message string) {
 		w.checked.rejected = append(w.checked.rejected, kubehealth.RejectedPod{Namespace: namespace, Workload: workload,
-			Rejection: kubehealth.Rejection{Cause: cause, Message: message}})
+			Condition: condition.Condition{Reason: cause, Message: message}})
 	}
 	web := kubehealth.StuckPods{Count: 3, Namespace: "shop", Name: "web"}
 	noSandbox := func(w *world, nodeAtFault bool) {
@@ -100,7 +101,7 @@ func TestCheckFindings(t *testing.T) {
 	}{
 		{"webhook on Leases", func(w *world) {
 			dead(w, kubehealth.RenewLeaderLeases)
-			r := &kubehealth.Rejection{Cause: kubehealth.WebhookFailed, Message: failedCall}
+			r := &condition.Condition{Reason: condition.WebhookFailed, Message: failedCall}
 			stale(w, 0).Rejection, stale(w, 1).Rejection = r, r
 			w.checked.pods.Unscheduled = web
 			w.addons["rollout Deployment kube-system/coredns"] = "0 of 2 Pods are available"
@@ -123,30 +124,30 @@ func TestCheckFindings(t *testing.T) {
 			true, []string{"could not check leader Leases: timeout"}},
 		{"webhook on Pods", func(w *world) {
 			dead(w, kubehealth.CreatePods)
-			reject(w, "default", "", kubehealth.WebhookFailed, failedCall)
-			reject(w, "kube-system", "", kubehealth.WebhookFailed, failedCall)
-			reject(w, "kube-system", "DaemonSet kube-system/kube-proxy", kubehealth.WebhookFailed, failedCall)
+			reject(w, "default", "", condition.WebhookFailed, failedCall)
+			reject(w, "kube-system", "", condition.WebhookFailed, failedCall)
+			reject(w, "kube-system", "DaemonSet kube-system/kube-proxy", condition.WebhookFailed, failedCall)
 			blocked(w, failedCall)
 		}, false, []string{"new Pods in namespaces default, kube-system are rejected by " + named}},
 		{"webhook that hangs", func(w *world) {
 			hook := dead(w, kubehealth.CreatePods)
 			hook.Problem, hook.LongTimeout = "", true
-			reject(w, "default", "", kubehealth.TimedOut, "no response")
+			reject(w, "default", "", condition.NoResponse, "no response")
 		}, false, []string{remove}},
 		{"slow API", func(w *world) {
 			dead(w, kubehealth.CreatePods).Problem = ""
-			reject(w, "default", "", kubehealth.TimedOut, "no response")
+			reject(w, "default", "", condition.NoResponse, "no response")
 		}, true, []string{"could not check Pod admission: no response"}},
 		{"policy and quota", func(w *world) {
-			reject(w, "default", "", kubehealth.Denied, "needs a label")
-			reject(w, "kube-system", "DaemonSet kube-system/kube-proxy", kubehealth.OverQuota, "exceeded quota")
-			reject(w, "new", "", kubehealth.DependencyMissing, "no ServiceAccount")
+			reject(w, "default", "", condition.Denied, "needs a label")
+			reject(w, "kube-system", "DaemonSet kube-system/kube-proxy", condition.OverQuota, "exceeded quota")
+			reject(w, "new", "", condition.DependencyMissing, "no ServiceAccount")
 		}, true, nil},
 		{"policy against an add-on", func(w *world) {
-			reject(w, "kube-system", "DaemonSet x", kubehealth.Denied, "no")
+			reject(w, "kube-system", "DaemonSet x", condition.Denied, "no")
 		}, true, []string{"a new Pod of DaemonSet x would be denied"}},
 		{"missing ServiceAccount", func(w *world) {
-			reject(w, "kube-system", "DaemonSet x", kubehealth.DependencyMissing, "not found")
+			reject(w, "kube-system", "DaemonSet x", condition.DependencyMissing, "not found")
 		}, false, []string{`Run "kubewright apply" to restore`}},
 		{"webhook on some Pods", func(w *world) { dead(w, kubehealth.CreatePods); blocked(w, failedCall) },
 			false, []string{"Deployment shop/web cannot create Pods because of " + named}},

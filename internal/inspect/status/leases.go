@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
@@ -128,11 +129,11 @@ func leaseProblem(l kubehealth.Lease) string {
 
 // leaseCause returns the known cause of a stale Lease as a continuation of the message, or "", and the remedy.
 func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause, remedy string) {
-	if r := l.Rejection; r != nil && r.Cause != kubehealth.Inconclusive {
+	if r := l.Rejection; r != nil && r.Reason != condition.NotChecked {
 		if hooks := c.webhooksBehind(*r, kubehealth.RenewLeaderLeases); len(hooks) > 0 {
 			return "; updates are blocked by " + c.blame(hooks) + ": " + r.Message, webhookRemedy(hooks)
 		}
-		if r.Cause != kubehealth.TimedOut {
+		if r.Reason != condition.NoResponse {
 			return "; updates are rejected: " + r.Message,
 				"Exempt the Lease from that admission policy, or delete its binding"
 		}

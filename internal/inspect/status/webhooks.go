@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
@@ -41,8 +42,8 @@ func (c *checker) webhooksNamedIn(message string) []kubehealth.Webhook {
 }
 
 // webhooksBehind returns the webhooks that caused a rejection. After a timeout, it returns all that may have hung.
-func (c *checker) webhooksBehind(r kubehealth.Rejection, request kubehealth.Request) []kubehealth.Webhook {
-	if r.Cause != kubehealth.TimedOut {
+func (c *checker) webhooksBehind(r condition.Condition, request kubehealth.Request) []kubehealth.Webhook {
+	if r.Reason != condition.NoResponse {
 		return c.webhooksNamedIn(r.Message)
 	}
 	if dead := c.deadWebhooks(request); len(dead) > 0 {

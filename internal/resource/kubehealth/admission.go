@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -30,7 +31,7 @@ type RejectedPod struct {
 	Namespace string `json:"namespace"`
 	// Workload is the owner of the Pod's template: "DaemonSet kube-system/kube-proxy". It is empty for the sample Pod.
 	Workload string `json:"workload,omitempty"`
-	Rejection
+	condition.Condition
 }
 
 const (
@@ -50,7 +51,7 @@ func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		if err != nil {
 			return nil, err
 		}
-		rejections := make([]*Rejection, len(trials))
+		rejections := make([]*condition.Condition, len(trials))
 		var running sync.WaitGroup
 		for i, t := range trials {
 			running.Go(func() { rejections[i] = dryRun(ctx, c, t.pod) })

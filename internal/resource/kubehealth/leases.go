@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -56,7 +57,7 @@ type Lease struct {
 	// Duration is how long other candidates wait for the holder.
 	Duration time.Duration `json:"duration,omitempty"`
 	// Rejection is set if the Lease is not fresh, and a dry run of writing it failed.
-	Rejection *Rejection `json:"rejection,omitempty"`
+	Rejection *condition.Condition `json:"rejection,omitempty"`
 }
 
 type leaseObject struct {
@@ -99,7 +100,7 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 		"spec":     map[string]any{"renewTime": now().UTC().Format(metav1.RFC3339Micro)},
 	})
 	wait := e.Wait
-	if rejection != nil && rejection.Cause == WebhookFailed { // no candidate can take over
+	if rejection != nil && rejection.Reason == condition.WebhookFailed { // no candidate can take over
 		wait = min(wait, RenewalWait)
 	}
 	for {

@@ -20,7 +20,7 @@ func putPod(a *kubetest.API, name, spec, status string) {
 		name, ago(time.Hour), spec, status))
 }
 
-func condition(kind, status string, age time.Duration) string {
+func podCondition(kind, status string, age time.Duration) string {
 	return fmt.Sprintf("conditions: [{type: %s, status: %q, lastTransitionTime: %q}]", kind, status, ago(age))
 }
 
@@ -32,7 +32,7 @@ func started(phase, more string) string {
 func TestStuckPods(t *testing.T) {
 	const node, sandbox = "nodeName: w1", "PodReadyToStartContainers"
 	noSandbox := func(a *kubetest.API, spec string, lost time.Duration) {
-		putPod(a, "p", spec, started("Pending", condition(sandbox, "False", lost)))
+		putPod(a, "p", spec, started("Pending", podCondition(sandbox, "False", lost)))
 		putEvent(a, "p", "FailedCreatePodSandBox", 3*time.Minute, 10*time.Second)
 	}
 	waiting := func(a *kubetest.API, reason, message string) {
@@ -41,7 +41,7 @@ func TestStuckPods(t *testing.T) {
 	}
 	const silent = "it has been in ContainerCreating for over 2 minutes, and the kubelet reports no error"
 	creating := func(a *kubetest.API, spec string, age time.Duration) {
-		putPod(a, "p", node+spec, started("Pending", condition(sandbox, "False", age)))
+		putPod(a, "p", node+spec, started("Pending", podCondition(sandbox, "False", age)))
 	}
 	creatingWith := func(component, reason string, age time.Duration) func(*kubetest.API) {
 		return func(a *kubetest.API) {
@@ -62,12 +62,12 @@ func TestStuckPods(t *testing.T) {
 			failure(Sandbox, false, "failed")},
 		"sandbox while others start": {func(a *kubetest.API) {
 			noSandbox(a, node, time.Hour)
-			putPod(a, "q", node, started("Running", condition(sandbox, "True", time.Minute)))
+			putPod(a, "q", node, started("Running", podCondition(sandbox, "True", time.Minute)))
 		}, failure(Sandbox, false, "failed")},
 		"sandbox lost a moment ago": {func(a *kubetest.API) { noSandbox(a, node, 15*time.Second) }, Pods{}},
 		"network plugin has just started": {func(a *kubetest.API) {
 			noSandbox(a, node, time.Hour)
-			putPod(a, "q", node+", hostNetwork: true", started("Running", condition("Ready", "True", time.Second)))
+			putPod(a, "q", node+", hostNetwork: true", started("Running", podCondition("Ready", "True", time.Second)))
 		}, Pods{}},
 		"sandbox that hangs": {creatingWith("default-scheduler", "Scheduled", time.Minute),
 			failure(Sandbox, true, silent)},
@@ -77,7 +77,7 @@ func TestStuckPods(t *testing.T) {
 		}, failure(Sandbox, true, "failed")},
 		"sandbox that hangs while others start": {func(a *kubetest.API) {
 			creating(a, "", time.Hour)
-			putPod(a, "q", node, started("Running", condition(sandbox, "True", 5*time.Minute)))
+			putPod(a, "q", node, started("Running", podCondition(sandbox, "True", 5*time.Minute)))
 		}, failure(Sandbox, false, silent)},
 		"slow sandbox":      {func(a *kubetest.API) { creating(a, "", time.Minute) }, Pods{}},
 		"slow pull":         {creatingWith("kubelet", "Pulling", 20*time.Minute), Pods{}},
@@ -104,10 +104,10 @@ func TestStuckPods(t *testing.T) {
 			Pods{Unscheduled: StuckPods{1, "ns", "p", ""}}},
 		"busy scheduler": {func(a *kubetest.API) {
 			putPod(a, "p", "", "phase: Pending")
-			putPod(a, "q", node, "phase: Pending, "+condition("PodScheduled", "True", time.Second))
+			putPod(a, "q", node, "phase: Pending, "+podCondition("PodScheduled", "True", time.Second))
 		}, Pods{}},
 		"Pod that fits nowhere": {func(a *kubetest.API) {
-			putPod(a, "p", "", "phase: Pending, "+condition("PodScheduled", "False", time.Hour))
+			putPod(a, "p", "", "phase: Pending, "+podCondition("PodScheduled", "False", time.Hour))
 		}, Pods{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -125,7 +125,7 @@ func TestSharedAddresses(t *testing.T) {
 	putPod(a, "b", node, started("Running", address))
 	putPod(a, "finished", node, started("Succeeded", address))
 	putPod(a, "host", node+", hostNetwork: true", started("Running", address))
-	putPod(a, "rebooted", node, started("Running", address+", "+condition("PodReadyToStartContainers", "False", 0)))
+	putPod(a, "rebooted", node, started("Running", address+", "+podCondition("PodReadyToStartContainers", "False", 0)))
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if strings.HasSuffix(r.URL.Path, "/events") {
 			return &kubetest.Failure{Code: http.StatusInternalServerError, Message: "no etcd"}

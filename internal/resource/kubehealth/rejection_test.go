@@ -6,25 +6,29 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
-func TestCauseOf(t *testing.T) {
+func TestDryRunErrorsAreClassified(t *testing.T) {
 	const policy = "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: "
-	for message, want := range map[string]Cause{
-		failedCall: WebhookFailed,
-		`admission webhook "w" denied the request: failed calling webhook`:           Denied,
-		policy + "failed expression: false":                                          Denied,
-		policy + "failed to configure binding: no params found for policy binding":   PolicyBroken,
-		`violates PodSecurity "baseline:latest": host namespaces`:                    Denied,
-		`error looking up service account a/b: serviceaccount "b" not found`:         DependencyMissing,
-		"no PriorityClass with name high was found":                                  DependencyMissing,
-		"exceeded quota: q, requested: pods=1, used: pods=0, limited: pods=0":        OverQuota,
-		`User "kubernetes-admin" cannot patch resource "pods" in API group "" in ns`: Inconclusive,
+	for message, want := range map[string]condition.Reason{
+		failedCall: condition.WebhookFailed,
+		`admission webhook "w" denied the request: failed calling webhook`:           condition.Denied,
+		policy + "failed expression: false":                                          condition.Denied,
+		policy + "failed to configure binding: no params found for policy binding":   condition.PolicyBroken,
+		`violates PodSecurity "baseline:latest": host namespaces`:                    condition.Denied,
+		`error looking up service account a/b: serviceaccount "b" not found`:         condition.DependencyMissing,
+		"no PriorityClass with name high was found":                                  condition.DependencyMissing,
+		"exceeded quota: q, requested: pods=1, used: pods=0, limited: pods=0":        condition.OverQuota,
+		`User "kubernetes-admin" cannot patch resource "pods" in API group "" in ns`: condition.NotChecked,
 	} {
-		if got := causeOf(apierrors.NewForbidden(schema.GroupResource{}, "p", errors.New(message))); got != want {
+		got := kube.Rejection(apierrors.NewForbidden(schema.GroupResource{}, "p", errors.New(message))).Reason
+		if got != want {
 			t.Errorf("%s: got %s, want %s", message, got, want)
 		}
 	}
-	equal(t, causeOf(apierrors.NewTimeoutError("slow", 0)), TimedOut)
-	equal(t, causeOf(errors.New("connection refused")), Inconclusive)
+	equal(t, kube.Rejection(apierrors.NewTimeoutError("slow", 0)).Reason, condition.NoResponse)
+	equal(t, kube.Rejection(errors.New("connection refused")).Reason, condition.NotChecked)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
@@ -74,7 +75,7 @@ func TestLeases(t *testing.T) {
 			rejectWrites(a, "/leases/")
 			r := LeasesReport{api, []Election{{Namespace: "kube-system", Name: "l", Duration: 15 * time.Second}}}
 			got := look[[]Lease](t, a, env, r)[0]
-			if got.Fresh != c.fresh || !c.fresh && *got.Rejection != (Rejection{WebhookFailed, failedCall}) {
+			if got.Fresh != c.fresh || !c.fresh && *got.Rejection != webhookFailure() {
 				t.Errorf("got %+v", got)
 			}
 		})
@@ -132,7 +133,7 @@ func TestAdmission(t *testing.T) {
 	}}
 	equal(t, look[[]RejectedPod](t, a, env, r), []RejectedPod{})
 	rejectWrites(a, "/shop/pods/")
-	failed := Rejection{WebhookFailed, failedCall}
+	failed := webhookFailure()
 	equal(t, look[[]RejectedPod](t, a, env, r),
 		[]RejectedPod{{"shop", "", failed}, {"shop", "DaemonSet shop/d", failed}})
 }
@@ -222,4 +223,8 @@ func TestWorkloads(t *testing.T) {
 		{put("DaemonSet", "short", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 1"), "failed"},
 	}
 	equal(t, look[[]BlockedWorkload](t, a, env, WorkloadsReport{api}), want)
+}
+
+func webhookFailure() condition.Condition {
+	return condition.New(condition.WebhookFailed, "", failedCall).WithPeers("dead.example.com")
 }
