@@ -1,6 +1,7 @@
 package component
 
 import (
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -142,7 +143,7 @@ func ApplicationImages(name string) plan.Goal {
 // Quorum returns the goal that is reached when a majority of an etcd cluster's members are healthy. The step that runs
 // each member contributes to this goal.
 func Quorum(e cluster.EtcdCluster) plan.Goal {
-	return plan.Goal{Name: "quorum of " + e.Name, AtLeast: len(e.Hosts)/2 + 1}
+	return plan.Goal{Name: "quorum of " + e.Name, AtLeast: quorum.Majority(len(e.Hosts))}
 }
 
 // AnyMember returns the goal that is reached when at least one member of an etcd cluster answers.

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
 
@@ -141,7 +142,7 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list 
 			urls = append(urls, m.URL)
 		}
 		sides = append(sides, strings.Join(urls, ", "))
-		if 2*len(side) > len(members) {
+		if len(side) >= quorum.Majority(len(members)) {
 			list = side
 		}
 	}

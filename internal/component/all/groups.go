@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -34,7 +35,7 @@ func Groups(c *cluster.Cluster) []plan.Group {
 			// changed alone, as a canary.
 			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
 		default:
-			g.MinHealthy = min(n/2+1, n-1)
+			g.MinHealthy = min(quorum.Majority(n), n-1)
 		}
 		all = append(all, g)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -387,13 +388,13 @@ func (m *membership) quorumWithout(host string) (requires []plan.Condition, unre
 			unhealthy = append(unhealthy, name)
 		}
 	}
-	if healthy > voters/2 {
+	if healthy >= quorum.Majority(voters) {
 		return requires, nil, true
 	}
 	for _, other := range unhealthy {
 		requires = append(requires, m.started(other))
 	}
-	return requires, unreachable, healthy+len(unhealthy) > voters/2
+	return requires, unreachable, healthy+len(unhealthy) >= quorum.Majority(voters)
 }
 
 // started returns the condition that the member on host has completed its step and is healthy.
@@ -406,7 +407,7 @@ func (m *membership) started(host string) plan.Condition {
 // v3.7). Unhealthy members on reachable hosts are waited for, because the same run repairs them. Members on unreachable
 // hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal.
 func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
-	needed := (p.voters+1)/2 + 1
+	needed := quorum.Majority(p.voters + 1)
 	if p.voters == 1 || p.healthy >= needed {
 		return nil
 	}
@@ -488,12 +489,12 @@ func (m *membership) path() *quorumPath {
 		p.healthy += boolean(m.isHealthy(is))
 	}
 	// changeHost reports a quorum, so at least a majority is healthy, even if fewer hosts are reachable over SSH.
-	p.healthy = max(p.healthy, p.voters/2+1)
+	p.healthy = max(p.healthy, quorum.Majority(p.voters))
 	p.minTolerance = p.margin()
 	return p
 }
 
-func (p *quorumPath) margin() int { return p.healthy - (p.voters/2 + 1) }
+func (p *quorumPath) margin() int { return p.healthy - quorum.Majority(p.voters) }
 
 func (p *quorumPath) removeMember(is facts.EtcdMember, answers bool) {
 	if !is.Learner {
@@ -517,7 +518,7 @@ func (p *quorumPath) note(at string) {
 	if p.margin() < 0 && p.broken == "" {
 		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
 			p.voters,
-			p.voters/2+1)
+			quorum.Majority(p.voters))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -58,7 +59,7 @@ func outageAmong(e cluster.EtcdCluster, all []plan.Instance, host string) []plan
 		}
 	}
 	// With one or two members, no restart keeps a quorum.
-	o.Needed = min(len(all)/2+1, len(o.Others))
+	o.Needed = min(quorum.Majority(len(all)), len(o.Others))
 	return []plan.Outage{o}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -169,7 +170,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 	switch {
 	case splitBrain(m.MembershipInput) != nil:
 		return "there are two etcd clusters", "Resolve that first"
-	case 2*len(healthy) <= all:
+	case len(healthy) < quorum.Majority(all):
 		return fmt.Sprintf("only %d of %d members are known to be healthy", len(healthy), all),
 			"Bring the other members back first. " + byHand
 	case data.DataMember == "":

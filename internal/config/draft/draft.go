@@ -17,6 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
@@ -118,7 +119,7 @@ func File(in Input) (string, error) {
 	case n == 2:
 		line("# Two control plane nodes are worse than one: losing either breaks etcd quorum.")
 	default:
-		line("# %d control plane nodes tolerate the loss of %d.", n, (n-1)/2)
+		line("# %d control plane nodes tolerate the loss of %d.", n, quorum.Tolerance(n))
 	}
 	if workers {
 		line("# The control plane also runs your workloads, as there are no other hosts.")
@@ -128,7 +129,7 @@ func File(in Input) (string, error) {
 		switch {
 		case carriesEtcd && i == planes:
 			n := Machines(hosts[planes : planes+in.EtcdHosts])
-			line("# %d etcd members tolerate the loss of %d.", n, (n-1)/2)
+			line("# %d etcd members tolerate the loss of %d.", n, quorum.Tolerance(n))
 		case i == planes && Machines(hosts) == len(hosts):
 			line("# Ranges work too: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
 		}

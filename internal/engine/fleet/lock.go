@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -106,7 +107,7 @@ func (f *Fleet) holdsMajority() bool {
 			n++
 		}
 	}
-	return 2*n > len(f.coreHosts)
+	return n >= quorum.Majority(len(f.coreHosts))
 }
 
 // restoreMajority reacquires locks that were lost with the connections to control-plane and etcd hosts, until the run

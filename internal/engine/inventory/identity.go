@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -97,7 +98,7 @@ func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 		keeps[h.Name] = true
 		known.Of = append(known.Of, plan.StepID{Host: h.Name, Name: IdentityStep})
 	}
-	known.AtLeast = len(known.Of)/2 + 1
+	known.AtLeast = quorum.Majority(len(known.Of))
 	var steps []plan.Step
 	for _, h := range c.Hosts {
 		if _, ok := hosts[h.Name]; !ok {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -61,7 +62,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 			workers.count(leaves[name])
 		}
 	}
-	mostPlanes := planes.removed >= 2 && 2*planes.removed > planes.total
+	mostPlanes := planes.removed >= 2 && planes.removed >= quorum.Majority(planes.total)
 	if !mostPlanes && !(workers.removed >= 2 && workers.removed == workers.total) &&
 		!(all.removed >= 3 && 2*all.removed >= all.total) {
 		return nil
@@ -81,7 +82,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 	p.Message += "): it is probably the wrong file, or incomplete"
 	if mostPlanes && !c.Etcd.External.Wanted() {
 		n := len(c.EtcdHosts())
-		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members", (n-1)/2, n)
+		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members", quorum.Tolerance(n), n)
 	}
 	return []plan.Finding{p}
 }

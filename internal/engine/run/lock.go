@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 )
@@ -126,7 +127,7 @@ func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyEr
 			held = append(held, k)
 		}
 	}
-	if 2*len(held) <= len(lockHosts) {
+	if len(held) < quorum.Majority(len(lockHosts)) {
 		release()
 		return nil, &FewLocksError{len(lockHosts), len(held), errors.Join(unreachable...)}
 	}

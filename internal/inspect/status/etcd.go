@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
@@ -222,7 +223,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 		}
 		s.Members = append(s.Members, m)
 	}
-	needed := s.Voters/2 + 1
+	needed := quorum.Majority(s.Voters)
 	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // no quorum even if all unknown members were healthy
 		s.Quorum = Unhealthy
 	}
@@ -299,9 +300,9 @@ func (e EtcdStatus) Text() string {
 	}
 	switch {
 	case e.Quorum == Unhealthy:
-		return fmt.Sprintf("no quorum: %s; a quorum needs %d", known, e.Voters/2+1)
+		return fmt.Sprintf("no quorum: %s; a quorum needs %d", known, quorum.Majority(e.Voters))
 	case e.Quorum == Unknown:
-		return fmt.Sprintf("quorum unknown: %s; a quorum needs %d", known, e.Voters/2+1)
+		return fmt.Sprintf("quorum unknown: %s; a quorum needs %d", known, quorum.Majority(e.Voters))
 	case e.MayFail == 0:
 		return known + "; none of them may fail"
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -166,7 +167,7 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 			unreachable = append(unreachable, fmt.Sprintf("%s: %s", displayName(f.Member), unhealthy[i]))
 		}
 	}
-	switch needed := len(left)/2 + 1; {
+	switch needed := quorum.Majority(len(left)); {
 	case len(left) == 0:
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", displayName(leaves))}
