@@ -3,11 +3,9 @@ package clusterobjects
 import (
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
@@ -28,9 +26,10 @@ type node struct {
 //	]}
 func inventory(c *cluster.Cluster) (string, error) {
 	var lines []string
-	sans := SANsOf(c)
+	sans := cluster.SANsOf(c)
 	for _, h := range c.Nodes() {
-		b, err := json.Marshal(nodeOf(h, sans))
+		names, addresses := sans.Approved(h)
+		b, err := json.Marshal(node{h.Name, addresses, names})
 		if err != nil {
 			return "", fmt.Errorf("cannot encode the inventory entry for %s: %w", h.Name, err)
 		}
@@ -38,24 +37,4 @@ func inventory(c *cluster.Cluster) (string, error) {
 	}
 	slices.Sort(lines)
 	return "{\"nodes\":[\n" + strings.Join(lines, ",\n") + "\n]}\n", nil
-}
-
-// nodeOf returns the names and addresses that the cluster file gives a host. They include the public address, which a
-// cloud controller manager may pass to the kubelet. The addresses in the Node object are not trusted, because the
-// kubelet can set them itself.
-func nodeOf(h v1alpha1.Host, sans SANs) node {
-	names, addresses := []string{}, []string(nil)
-	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, extraSANs(h)) {
-		if sans.ConflictingOwner(h, san) != "" {
-			continue
-		}
-		if a, err := netip.ParseAddr(san); err != nil || san == h.Name {
-			names = append(names, san)
-		} else {
-			addresses = append(addresses, a.String())
-		}
-	}
-	slices.Sort(names)
-	slices.Sort(addresses)
-	return node{h.Name, slices.Compact(addresses), slices.Compact(names)}
 }

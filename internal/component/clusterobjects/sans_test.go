@@ -1,10 +1,12 @@
 package clusterobjects
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 )
 
 // A kubelet must not get SANs of the API or of other hosts, even if it shares the API's public address behind a NAT.
@@ -27,10 +29,10 @@ func TestWorkersGetNoNameOrAddressOfTheAPI(t *testing.T) {
 	plane := c.With(v1alpha1.ControlPlane)[0]
 	c.Host("b").InternalAddresses = []string{c.ServiceAddress(1)[0].String()}
 	c.Host("c").InternalAddresses = plane.InternalAddresses
-	sans := SANsOf(c)
+	sans := cluster.SANsOf(c)
 	for name, want := range map[string]string{"kubernetes": "10.0.3.1", "b": "b b.example", "c": "c c.example",
 		plane.Name: plane.Name + " " + strings.Join(plane.InternalAddresses, " ")} {
-		if got := strings.Join(sans.Approved(*c.Host(name)), " "); got != want {
+		if got := strings.Join(slices.Concat(sans.Approved(*c.Host(name))), " "); got != want {
 			t.Errorf("approved SANs of %s = %q, want %q", name, got, want)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -101,14 +100,14 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 type addressOwners struct {
 	cluster *cluster.Cluster
 	ranges  []netip.Prefix // Pod and Service CIDRs
-	sans    clusterobjects.SANs
+	sans    cluster.SANs
 	// unreachable holds the internal addresses of the unreachable hosts.
 	unreachable map[string]bool
 }
 
 func newAddressOwners(c *cluster.Cluster, hosts map[string]facts.Host,
 	known map[string]facts.InventoryHost) addressOwners {
-	o := addressOwners{cluster: c, sans: clusterobjects.SANsOf(c), unreachable: map[string]bool{}}
+	o := addressOwners{cluster: c, sans: cluster.SANsOf(c), unreachable: map[string]bool{}}
 	for _, s := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		if p, err := netip.ParsePrefix(s); err == nil {
 			o.ranges = append(o.ranges, p)

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -25,7 +25,7 @@ const (
 
 // addCSRFindings reports pending certificate signing requests of kubelets.
 func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFound) {
-	sans := clusterobjects.SANsOf(v.cluster)
+	sans := cluster.SANsOf(v.cluster)
 	// report each reason once per host: a kubelet creates a new request every 15 minutes
 	said := map[string]bool{}
 	for _, r := range requests {
@@ -48,7 +48,7 @@ func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFo
 
 // whyPending returns the reason, if any, why the cluster file does not allow a certificate signing request. A kubelet
 // can request any name, so the remedy never suggests granting a name that belongs to another host.
-func (v *statusData) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why, remedy string) {
+func (v *statusData) whyPending(r kubeapi.RequestFound, sans cluster.SANs) (why, remedy string) {
 	name, node := strings.CutPrefix(r.User, "system:node:")
 	h := v.cluster.Host(name)
 	if r.Signer != servingSigner || !node || h == nil {
@@ -56,7 +56,7 @@ func (v *statusData) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs
 	}
 	deny := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
 		" -o yaml --show-managed-fields\"), correct it, and deny the request"
-	approved := sans.Approved(*h)
+	approved := slices.Concat(sans.Approved(*h))
 	var lacking []string
 	for _, san := range r.SANs {
 		switch other := sans.ConflictingOwner(*h, san); {

@@ -1,4 +1,4 @@
-package clusterobjects
+package cluster
 
 import (
 	"net/netip"
@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster"
 )
 
 // SANs records the owner of each name and address in the cluster. One CA signs both kubelet and API server
@@ -20,11 +19,11 @@ type SANs struct {
 const theAPI = "the API"
 
 // SANsOf returns the SANs of a cluster and their owners.
-func SANsOf(c *cluster.Cluster) SANs {
+func SANsOf(c *Cluster) SANs {
 	s := SANs{map[string]string{}, map[string]string{}}
 	give := func(in map[string]string, to string, sans ...string) {
 		for _, san := range sans {
-			in[canonical(san)] = to
+			in[canonicalSAN(san)] = to
 		}
 	}
 	// Later entries win: the API's over a worker's, and a control plane keeps its own. A worker keeps an entry that the
@@ -51,13 +50,13 @@ func SANsOf(c *cluster.Cluster) SANs {
 }
 
 // Reserved reports whether the cluster uses a name or address to reach the API or a host.
-func (s SANs) Reserved(san string) bool { return s.reserved[canonical(san)] != "" }
+func (s SANs) Reserved(san string) bool { return s.reserved[canonicalSAN(san)] != "" }
 
 // extraSANs returns the names and addresses of a host other than its name and internal addresses.
 func extraSANs(h v1alpha1.Host) []string { return append([]string{h.Address}, h.KubeletSANs...) }
 
-// canonical normalizes a SAN, so that spellings which TLS clients treat as equal compare equal.
-func canonical(san string) string {
+// canonicalSAN normalizes a SAN, so that spellings which TLS clients treat as equal compare equal.
+func canonicalSAN(san string) string {
 	if a, err := netip.ParseAddr(san); err == nil {
 		return a.Unmap().String()
 	}
@@ -67,20 +66,34 @@ func canonical(san string) string {
 // ConflictingOwner returns the owner of a name or address that h must not use: another host's name, or "the API". It
 // returns "" if h has the SAN already or may be given it.
 func (s SANs) ConflictingOwner(h v1alpha1.Host, san string) string {
-	san = canonical(san)
+	san = canonicalSAN(san)
 	switch owner := s.reserved[san]; {
 	case owner == h.Name, owner == theAPI && slices.Contains(h.Roles, v1alpha1.ControlPlane):
 		return ""
 	case owner != "":
 		return owner
-	case slices.ContainsFunc(extraSANs(h), func(own string) bool { return canonical(own) == san }):
+	case slices.ContainsFunc(extraSANs(h), func(own string) bool { return canonicalSAN(own) == san }):
 		return ""
 	}
 	return s.listed[san]
 }
 
-// Approved returns the SANs that the approver allows for the kubelet on h.
-func (s SANs) Approved(h v1alpha1.Host) []string {
-	n := nodeOf(h, s)
-	return slices.Concat(n.DNSNames, n.Addresses)
+// Approved returns the names and addresses that the cluster file gives a host. They include the public address, which a
+// cloud controller manager may pass to the kubelet. The addresses in the Node object are not trusted, because the
+// kubelet can set them itself.
+func (s SANs) Approved(h v1alpha1.Host) (names, addresses []string) {
+	names = []string{} // the approver's inventory shows [], not null
+	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, extraSANs(h)) {
+		if s.ConflictingOwner(h, san) != "" {
+			continue
+		}
+		if a, err := netip.ParseAddr(san); err != nil || san == h.Name {
+			names = append(names, san)
+		} else {
+			addresses = append(addresses, a.String())
+		}
+	}
+	slices.Sort(names)
+	slices.Sort(addresses)
+	return slices.Compact(names), slices.Compact(addresses)
 }
