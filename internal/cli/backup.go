@@ -73,7 +73,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 			}
 			w.Close()
 			if uncopied != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "Copy failed:", ui.Printable(uncopied))
+				warningsOf(c).partialFailure("Copy failed", uncopied)
 			}
 			return f.printResult(c, i, uncopied == "", func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", i.Name,
@@ -102,13 +102,13 @@ func newBackupList(deps dependencies) *cobra.Command {
 				all = []operation.KeptBackup{}
 			}
 			for _, why := range unreachable {
-				fmt.Fprintln(c.ErrOrStderr(), "Could not list:", ui.Printable(why))
+				warningsOf(c).partialFailure("Could not list", why)
 			}
 			return f.printResult(c, all, len(unreachable) == 0,
 				func(out io.Writer) error { return report.Backups(out, all, time.Now()) })
 		})
 	}
-	return c
+	return addWithWarnings(c)
 }
 
 func newBackupShow(deps dependencies) *cobra.Command {

@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 func newBackupRecover(deps dependencies) *cobra.Command {
@@ -41,7 +40,7 @@ requests its original volume; whether that volume still exists depends on your s
 			}
 			w.Close()
 			if err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), "Some objects were not restored:", ui.Printable(err.Error()))
+				warningsOf(c).partialFailure("Some objects were not restored", err.Error())
 			}
 			return f.printResult(c, made, err == nil, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Restored %s.\n", strings.Join(made, ", "))
@@ -49,5 +48,5 @@ requests its original volume; whether that volume still exists depends on your s
 			})
 		})
 	}
-	return c
+	return addWithWarnings(c)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func newBundleImport(f *bundleFlags) *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import bundles from a file into the store",
 		Long: `Imports the bundles and collections from a file written by "kubewright bundle export". All content is
@@ -41,7 +41,7 @@ printed.`,
 			}
 			before, err := store.List(c.Context())
 			if err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), err) // A damaged store is not fatal: the import may repair it.
+				warningsOf(c).warn(err.Error()) // A damaged store is not fatal: the import may repair it.
 			}
 			line := report.NewStatusLine(c.ErrOrStderr())
 			added, err := store.Import(c.Context(), r, func(bytes int64) {
@@ -53,7 +53,7 @@ printed.`,
 					Elsewhere: "--store"})
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), added.Bundles)
+				return printJSON(c, added.Bundles)
 			}
 			for _, b := range added.Bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts),
@@ -68,4 +68,5 @@ printed.`,
 			return nil
 		},
 	}
+	return addWithWarnings(c)
 }

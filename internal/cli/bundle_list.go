@@ -25,7 +25,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 			}
 			collections, unreadable := store.Collections(c.Context())
 			if collected && f.output == "json" {
-				return errors.Join(report.JSON(c.OutOrStdout(), collections), unreadable)
+				return errors.Join(printJSON(c, collections), unreadable)
 			} else if collected {
 				return errors.Join(report.Collections(c.OutOrStdout(), collections), unreadable)
 			}
@@ -34,7 +34,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				if list == nil {
 					list = []*bundle.Bundle{}
 				}
-				if err := report.JSON(c.OutOrStdout(), list); err != nil {
+				if err := printJSON(c, list); err != nil {
 					return err
 				}
 				return damaged
@@ -53,5 +53,5 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&collected, "collected", false, "list only collections; with --output json, also their contents")
-	return c
+	return addWithWarnings(c)
 }

@@ -62,7 +62,7 @@ the whole file, run "kubewright recover-config --revision N".`,
 	c.Flags().IntVar(&against, "against", 0, "revision to compare with (default: the previous one)")
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	return c
+	return addWithWarnings(c)
 }
 
 // checkRevisionFlags returns a usage error if one of the flags is set to a number that no revision can have.

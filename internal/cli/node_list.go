@@ -31,7 +31,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	return c
+	return addWithWarnings(c)
 }
 
 // nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.

@@ -65,6 +65,32 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	return c
 }
 
+// editFile replaces the first occurrence of a text in the cluster file.
+func (*memoryCluster) editFile(t *testing.T, old, text string) {
+	t.Helper()
+	file, err := os.ReadFile(clusterFile)
+	if err != nil || !strings.Contains(string(file), old) {
+		t.Fatalf("the cluster file does not contain %q: %v", old, err)
+	}
+	if err := os.WriteFile(clusterFile, []byte(strings.Replace(string(file), old, text, 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// route sends the connections to a host to the host of another cluster. If to is nil, the host is unreachable.
+func (c *memoryCluster) route(host string, to *memoryCluster) {
+	own := c.connect
+	c.connect = func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
+		switch {
+		case h.Name != host:
+			return own(ctx, h, progress)
+		case to == nil:
+			return nil, errors.New("no route to host")
+		}
+		return to.connect(ctx, h, progress)
+	}
+}
+
 // TryLock always succeeds, because only one command runs at a time.
 func (*memoryCluster) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	return func() {}, nil, nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -57,7 +59,7 @@ restore, run the command again.`,
 				return err
 			}
 			if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) && isFile(args[0]) {
-				return writeClusterFile(c, args[0], keys, file)
+				return writeClusterFile(c, args[0], keys, file, f.output)
 			}
 			start := time.Now()
 			w, err := consent.open(c, f, file, "restore")
@@ -139,7 +141,7 @@ func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFi
 
 // writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file
 // can name commands that run on the workstation.
-func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to string) error {
+func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, output string) error {
 	if len(keys.Identities) == 0 {
 		return cmdline.Usagef("%s not found; to extract the cluster file from the backup, pass your key with "+
 			"--identity", to)
@@ -164,11 +166,18 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 	if len(keys.Signers) == 0 {
 		warning += fmt.Sprintf(". Review %s first: every passwordCommand in it runs on this workstation", to)
 	}
-	if warning != "" {
-		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
-	}
-	_, err = fmt.Fprintf(c.OutOrStdout(),
-		"Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.\n", to,
+	result := fmt.Sprintf("Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.", to,
 		ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
+	if output == "json" { // there is no run-done event, because nothing was restored
+		events := json.NewEncoder(c.OutOrStdout())
+		if warning != "" {
+			err = events.Encode(event.Event{Time: time.Now(), Kind: event.Warning, Message: warning})
+		}
+		return errors.Join(err, events.Encode(event.Event{Time: time.Now(), Kind: event.Note, Message: result}))
+	}
+	if warning != "" {
+		warningsOf(c).warn(warning)
+	}
+	_, err = fmt.Fprintln(c.OutOrStdout(), result)
 	return err
 }

@@ -58,20 +58,20 @@ can safely delete these files.`,
 			for _, id := range ids {
 				events, err := run.ReadRun(dir, id)
 				if err != nil {
-					fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %v\n", id, err)
+					warningsOf(c).warn(id + ": " + err.Error())
 					continue
 				}
 				all = append(all, report.ListedRun{ID: id, Report: run.MakeReport(events)})
 			}
 			if output == "json" {
-				return report.JSON(c.OutOrStdout(), all)
+				return printJSON(c, all)
 			}
 			return report.Runs(c.OutOrStdout(), all)
 		},
 	}
 	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newRunsShow(&output))
-	return c
+	return addWithWarnings(c)
 }
 
 func newRunsShow(output *string) *cobra.Command {

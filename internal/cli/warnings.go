@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -41,6 +42,12 @@ func (l *warningLog) warn(message string) {
 	l.add(plan.Warning{Message: message})
 }
 
+// partialFailure is like warn, for a part of the command that failed.
+func (l *warningLog) partialFailure(what, why string) {
+	fmt.Fprintf(l.stderr, "%s: %s\n", what, ui.Printable(why))
+	l.add(plan.Warning{Message: what + ": " + why})
+}
+
 func (l *warningLog) add(warnings ...plan.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,6 +60,15 @@ func (l *warningLog) all() []plan.Warning {
 	return slices.Clone(l.list)
 }
 
+const withWarningsFlag = "with-warnings"
+
+// addWithWarnings adds --with-warnings to a command whose JSON output is an array, and returns the command. An array
+// has no place for warnings, and scripts depend on its shape, so the object around it is optional.
+func addWithWarnings(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool(withWarningsFlag, false, "with --output json: print an object with items and warnings, not a list")
+	return c
+}
+
 // printJSON prints the result of a command. If the result is an object and the command had warnings, they follow in the
 // field "warnings".
 func printJSON(c *cobra.Command, result any) error {
@@ -61,7 +77,11 @@ func printJSON(c *cobra.Command, result any) error {
 		return err
 	}
 	fields, isObject := bytes.CutSuffix(encoded, []byte("}"))
-	if warnings := warningsOf(c).all(); isObject && len(warnings) > 0 {
+	warnings := append([]plan.Warning{}, warningsOf(c).all()...)
+	if wrap, _ := c.Flags().GetBool(withWarningsFlag); wrap && !isObject { // most commands lack the flag
+		return report.JSON(c.OutOrStdout(), map[string]any{"items": result, "warnings": warnings})
+	}
+	if isObject && len(warnings) > 0 {
 		list, err := json.Marshal(warnings)
 		if err != nil {
 			return err

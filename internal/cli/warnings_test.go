@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"encoding/json"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -39,6 +42,37 @@ func TestPrintJSONAddsWarningsToObjects(t *testing.T) {
 		warningsOf(c).warn("w")
 		if err := printJSON(c, result); err != nil || strings.Join(strings.Fields(out.String()), "") != want {
 			t.Errorf("got %s, %v; want %s", out.String(), err, want)
+		}
+	}
+}
+
+func TestListsCarryWarningsOnlyOnRequest(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.editFile(t, "}]\n", "}, {name: c2, address: 192.0.2.12, roles: [control-plane]}]\n")
+	c.route("c2", nil)
+	for line, want := range map[string]string{
+		"backup list -o json":                 "noroutetohost[]",
+		"backup list -o json --with-warnings": `{"items":[],"warnings":[{"message":"Couldnotlist:`,
+		"runs -o json --with-warnings":        `{"items":[],"warnings":[]}`,
+	} {
+		if out, _ := c.run(line); !strings.Contains(strings.Join(strings.Fields(out), ""), want) {
+			t.Errorf("%s: want %s, apart from spaces, in:\n%s", line, want, out)
+		}
+	}
+}
+
+func TestExtractingTheClusterFilePrintsEvents(t *testing.T) {
+	const stored = "../client/backup/testdata/unsigned/"
+	out, err := runCLI("restore", stored+"prod-20261220T130000Z-m1.backup", "-i", stored+"backup.key", "-o", "json",
+		"-f", filepath.Join(t.TempDir(), clusterFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	events := json.NewDecoder(strings.NewReader(out))
+	for _, want := range []event.Kind{event.Warning, event.Note} {
+		var got event.Event
+		if err := events.Decode(&got); err != nil || got.Kind != want {
+			t.Fatalf("got a %q event (%v), want %s, in:\n%s", got.Kind, err, want, out)
 		}
 	}
 }
