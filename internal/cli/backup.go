@@ -35,7 +35,7 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 
 // backupFlags adds the flags shared by the backup commands that connect to hosts. It also returns the value of --file.
 func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
-	f := &clusterFlags{deps: deps, checksClusterName: true}
+	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")

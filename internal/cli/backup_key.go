@@ -28,7 +28,7 @@ planes refuse a forged backup. To add the signer to an existing file, for
 example after the first apply, use --record-signer.`,
 		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
-	f := &clusterFlags{deps: deps, checksClusterName: true}
+	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	f.addHosts(c)
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
 	existing := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")

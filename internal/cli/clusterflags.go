@@ -29,6 +29,8 @@ type clusterFlags struct {
 	// checksClusterName refuses the command at once if a control-plane or etcd host belongs to a cluster of another
 	// name. Every command that changes hosts or obtains credentials sets it.
 	checksClusterName bool
+	// skipsForeign lets a command that is needed in an emergency continue without such hosts, if others remain.
+	skipsForeign bool
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
 	lockFirst      bool
 	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.

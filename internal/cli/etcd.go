@@ -28,7 +28,7 @@ func newEtcd(deps dependencies) *cobra.Command {
 }
 
 func newEtcdRecover(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, skipsForeign: true}
 	var consent nameConfirmation
 	var file, from string
 	var events bool

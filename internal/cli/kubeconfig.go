@@ -31,7 +31,7 @@ const (
 )
 
 func newKubeconfig(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, checksClusterName: true}
+	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	var k kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",

@@ -50,6 +50,34 @@ func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
 	}
 }
 
+func TestOneForeignHostDoesNotBlockRepairs(t *testing.T) {
+	other := newMemoryCluster(t)
+	other.editFile(t, "prod", "staging")
+	other.mustRun(t, "apply --yes")
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	c.editFile(t, "[{", "[{name: c0, address: 192.0.2.10, roles: [control-plane]}, {")
+	c.route("c0", other)
+	const skipped, refused = "c0 is treated as unreachable", "refusing to change another cluster"
+	// The hosts run no Kubernetes, so each command fails later.
+	for _, line := range []string{"kubeconfig", "backup now", "etcd recover --from c1 --yes --cluster prod"} {
+		out, _ := c.run(line)
+		if !strings.Contains(out, "Warning: "+skipped) || strings.Contains(out, refused) ||
+			strings.Contains(out, "different clusters") {
+			t.Errorf("%s must continue without c0:\n%s", line, out)
+		}
+	}
+	if out, code := c.run("etcd recover --from c0 --yes --cluster prod"); code == 0 ||
+		!strings.Contains(out, "\n"+skipped) {
+		t.Errorf("a recovery from the foreign host exits with %d:\n%s", code, out)
+	}
+	for _, line := range []string{"restore newest --yes --cluster prod", "node reboot --all --yes"} {
+		if out, _ := c.run(line); !strings.Contains(out, refused) {
+			t.Errorf("%s must be refused:\n%s", line, out)
+		}
+	}
+}
+
 func TestResetOfAllHostsNeedsTheClusterNameOrYes(t *testing.T) {
 	c := newMemoryCluster(t)
 	for _, try := range []struct {

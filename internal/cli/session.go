@@ -151,6 +151,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.close = append(w.close, w.Session.Close)
+	if f.skipsForeign {
+		operation.ExcludeForeignHosts(w.Session)
+	}
 	if f.checksClusterName && !f.force {
 		hosts, _ := w.FileHosts()
 		if err := inventory.FindForeignCore(w.cluster, hosts).Err(); err != nil {
