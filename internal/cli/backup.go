@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -36,6 +37,7 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 // backupFlags adds the flags shared by the backup commands that connect to hosts. It also returns the value of --file.
 func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
 	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
+	f.inputs.Optional = cluster.StoreKeys
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
@@ -65,6 +67,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 	}
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		f.inputs = cluster.Selection{} // hosts have their own copy of the stores' keys
 		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
 			start := time.Now()
 			i, uncopied, err := operation.TakeBackup(c.Context(), w.Session)
@@ -151,6 +154,9 @@ that it is intact.`,
 	f, file := backupFlags(c, deps)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 && *identity == "" { // a host finds the backups
+			f.inputs = cluster.Selection{}
+		}
 		return withBackups(c, f, *file, "backup test", func(w *clusterSession) error {
 			start := time.Now()
 			if *identity != "" {

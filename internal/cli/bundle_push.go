@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle/push"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
@@ -154,14 +155,17 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, cmdline.Usagef("no host in %s has the registry role: add one, or push to another "+
 			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)
 	}
+	user := spec.Registry.Users[0]
+	to = push.Target{Host: spec.Registry.Host(), Username: user.Username}
+	if to.Password, err = cluster.ReadPassword(c.Context(), user, in.dir); err != nil {
+		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)
+	}
 	w, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {
 		return to, err
 	}
 	defer w.Close()
 	f.spec, f.kubernetes = spec, cmp.Or(f.kubernetes, spec.KubernetesVersion)
-	user := spec.Registry.Users[0].Username
-	to = push.Target{Host: spec.Registry.Host(), Username: user, Password: w.cluster.RegistryPasswords[user]}
 	hosts, _ := w.Facts()
 	for _, h := range w.cluster.With(v1alpha1.ControlPlane) {
 		if to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate); len(to.CAs) == 0 {

@@ -49,7 +49,7 @@ value, message, remedy). An outcome is pass, warn, fail or unknown.`,
 				return err
 			}
 			defer w.Close()
-			s, err := doctor.RunChecks(c.Context(), w.Session, w.apply, w.noBundle)
+			s, err := doctor.RunChecks(c.Context(), w.Session, w.apply, w.noPlan)
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -34,6 +35,8 @@ type clusterFlags struct {
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
 	lockFirst      bool
 	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
+	// inputs selects the secrets and files to read. It is empty by default; add makes all of them required.
+	inputs cluster.Selection
 	// fetchCharts downloads the remote charts that the store lacks.
 	fetchCharts bool
 	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
@@ -48,6 +51,7 @@ func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
 	c.Flags().StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
+	f.inputs.Required = cluster.AllInputs
 	f.addOutput(c, shorthand)
 	f.addHosts(c)
 }

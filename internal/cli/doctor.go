@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -54,7 +55,7 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 				return err
 			}
 			defer w.Close()
-			d, err := doctor.Diagnose(c.Context(), w.Session, w.apply, w.noBundle)
+			d, err := doctor.Diagnose(c.Context(), w.Session, w.apply, w.noPlan)
 			if err != nil {
 				return err
 			}
@@ -63,5 +64,6 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 		},
 	}
 	f.add(c, "o")
+	f.inputs = cluster.Selection{Optional: cluster.AllInputs}
 	return c
 }

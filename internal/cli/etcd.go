@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -92,6 +93,7 @@ command again.`,
 		},
 	}
 	f.add(c, "o")
+	f.inputs = cluster.Selection{Required: cluster.EtcdFiles}
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&from, "from", "", "host whose etcd data is kept")

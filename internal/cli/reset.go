@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -60,7 +61,10 @@ resume.`,
 				}
 			}
 			start := time.Now()
-			f.checksClusterName = forget // a reset checks each host, so that it can separate two clusters
+			f.checksClusterName = forget   // a reset checks each host, so that it can separate two clusters
+			if !f.consent.yes && !forget { // the prompt may offer to download a backup
+				f.inputs.Optional = cluster.StoreKeys
+			}
 			w, err := f.open(c, in, "reset")
 			if err != nil {
 				return err
@@ -91,6 +95,7 @@ resume.`,
 		},
 	}
 	f.add(c, "o")
+	f.inputs = cluster.Selection{}
 	f.addLockTimeout(c)
 	f.addClusterName(c)
 	c.Flags().BoolVar(&forget, "forget", false,

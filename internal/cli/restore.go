@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -72,6 +73,10 @@ restore, run the command again.`,
 					return report.RestorePreview(out, r, time.Now())
 				})
 			})
+			if err == nil && !w.cluster.Has(cluster.PasswordInputs) {
+				w.event(event.Event{Kind: event.Warning, Message: "files that contain the unavailable secrets were " +
+					"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
+			}
 			w.end(err)
 			w.Close()
 			if err == nil && f.output == "text" {
@@ -87,6 +92,7 @@ restore, run the command again.`,
 		},
 	}
 	f.add(c, "o")
+	f.inputs = cluster.Selection{Required: cluster.PlanInputs, Optional: cluster.AllInputs}
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().BoolVar(&f.force, "force", false,

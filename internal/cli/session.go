@@ -41,12 +41,12 @@ type clusterSession struct {
 	apply operation.Apply
 	// bundle is the reference bundle (see bundle.Set), or nil if the command needs no bundle.
 	bundle *bundle.Bundle
-	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
-	noBundle string
-	saved    plan.Saved // metadata to store with a saved plan
-	view     ui.View
-	runID    string
-	dialer   *ssh.Dialer
+	// noPlan is the reason why no plan can be made, for commands that can continue without one.
+	noPlan string
+	saved  plan.Saved // metadata to store with a saved plan
+	view   ui.View
+	runID  string
+	dialer *ssh.Dialer
 	// consent holds the confirmation that the user has given so far.
 	consent nameConfirmation
 
@@ -83,12 +83,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			begun.Close()
 		}
 	}()
-	load := cluster.Load
-	if f.store == "" { // Without a bundle there is no plan, and only a plan needs the contents.
-		load = cluster.LoadWithoutApplications
+	if w.cluster, err = f.load(c, spec, name, in.dir); err != nil {
+		return nil, err
 	}
-	if w.cluster, err = load(ctx, spec, in.dir); err != nil {
-		return nil, cmdline.Usagef("%s: %w", name, err)
+	if !w.cluster.Has(cluster.PlanInputs) {
+		w.noPlan = "a file in files or etcd.external cannot be read"
 	}
 	if f.onlyHost != "" {
 		if err := w.limit(f.onlyHost, f.onlyControlPlanes); err != nil {
@@ -107,7 +106,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			return nil, err
 		}
 	}
-	if found != nil {
+	if found != nil && w.cluster.Has(cluster.ApplicationFiles) {
 		f.prepareApplications(c, w.cluster, found.store, name)
 	}
 	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
@@ -172,13 +171,25 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	return w, nil
 }
 
+// load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
+func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
+	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
+	if err != nil {
+		return nil, cmdline.Usagef("%s: %w", name, err)
+	}
+	for _, warning := range warnings {
+		warningsOf(c).warn("continuing without " + warning.Error())
+	}
+	return loaded, nil
+}
+
 // requireBundle returns the error from looking for a bundle, unless the command can continue without one. In that case
 // it records the reason in the session.
 func (f *clusterFlags) requireBundle(ctx context.Context, w *clusterSession, err error) error {
 	if err == nil || !f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
 		return err
 	}
-	w.noBundle = err.Error()
+	w.noPlan = err.Error()
 	return nil
 }
 

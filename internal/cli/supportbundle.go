@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
@@ -27,7 +28,8 @@ func newSupportBundle(deps dependencies) *cobra.Command {
 the plan, host facts, recent logs of all components, the cluster file, and the latest runs from this workstation.
 
 Anything that looks like a key, token or password is redacted. Review the archive before you share it: it still
-contains host names and addresses.
+contains host names and addresses. If a password of the cluster file is not available, it cannot be searched for, so
+logs and runs are left out.
 
 Unreachable hosts are noted in the archive and skipped. The command takes no locks and changes no configuration. It
 runs the same disk and network tests as "kubewright check".`,
@@ -77,6 +79,7 @@ runs the same disk and network tests as "kubewright check".`,
 		},
 	}
 	f.add(c, "o")
+	f.inputs = cluster.Selection{Optional: cluster.AllInputs}
 	c.Flags().StringVar(&out, "out", "", "file to write (default ./kubewright-CLUSTER-TIME.tar.gz)")
 	return c
 }
@@ -84,7 +87,7 @@ runs the same disk and network tests as "kubewright check".`,
 // gather adds all available diagnostics to the archive.
 func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input) error {
 	a.AddConfiguration("cluster.yaml", in.content)
-	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noBundle)
+	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noPlan)
 	if err != nil {
 		return err
 	}
@@ -99,6 +102,13 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 		addText("plan.txt", func(out io.Writer) error { return d.Plan.Text(out, plan.TextOptions{Notes: true}) })
 	}
 	hosts, _ := w.Facts()
+	if !w.cluster.Has(cluster.PasswordInputs) {
+		const omitted = "the archive has no logs or runs, because a password that is not available cannot be " +
+			`redacted. Check the log lines that the diagnosis quotes; "kubewright logs" prints others`
+		w.event(event.Event{Kind: event.Warning, Message: omitted})
+		a.AddJSON("hosts.json", map[string]any{"note": omitted, "facts": hosts})
+		return nil
+	}
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		words.Count(len(hosts), "host"))})
 	a.AddHosts(ctx, w.Session, w.cluster.Hosts)

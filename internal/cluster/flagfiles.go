@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
@@ -24,6 +25,16 @@ func (c *Cluster) FileOn(h v1alpha1.Host, path string) (File, bool) {
 		}
 	}
 	return File{}, false
+}
+
+// etcdReadsUserFiles reports whether a flag of etcd names a user-supplied file.
+func (c *Cluster) etcdReadsUserFiles() bool {
+	for _, value := range c.Etcd.ExtraArgs {
+		if slices.ContainsFunc(c.Cluster.Files, func(f v1alpha1.File) bool { return strings.Contains(value, f.Path) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // AnonymousSection is the minimal anonymous access that an AuthenticationConfiguration must allow for probes and

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -55,13 +56,30 @@ func (c *Cluster) WithEncryption(encrypts bool) *Cluster {
 	return &with
 }
 
-// readOwnCAs reads and validates the CAs that the user supplies.
-func (c *Cluster) readOwnCAs(dir string) (map[rotation.Name]pki.KeyPair, error) {
+// ownCAs reads the CAs that the user supplies. A CA whose key is not read is like one whose key the cluster file omits.
+func (l *loader) ownCAs() {
+	var err error
+	if l.c.OwnCAs, err = l.c.readOwnCAs(l.dir, false); err != nil {
+		l.errs = append(l.errs, err)
+		return
+	}
+	l.read(CAKeys, func() error {
+		withKeys, err := l.c.readOwnCAs(l.dir, true)
+		maps.Copy(l.c.OwnCAs, withKeys)
+		return err
+	})
+}
+
+// readOwnCAs reads and validates the CAs that the user supplies, with or without their keys.
+func (c *Cluster) readOwnCAs(dir string, keys bool) (map[rotation.Name]pki.KeyPair, error) {
 	all, purpose := map[rotation.Name]pki.KeyPair{}, map[string]rotation.Name{}
 	for _, name := range rotation.Names() {
 		a := c.authorities()[name]
 		if a.Certificate == "" {
 			continue
+		}
+		if !keys {
+			a.Key = ""
 		}
 		pair, err := readOwnCA(dir, a)
 		if err != nil {

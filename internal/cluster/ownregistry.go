@@ -3,8 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -47,23 +45,23 @@ func (c *Cluster) TLSServerName(server string) string {
 	return ""
 }
 
-// loadOwnRegistry reads the passwords of the cluster's own registry, and adds it to the registries that container
+// ownRegistry reads the passwords of the cluster's own registry, and adds it to the registries that container
 // runtimes are configured with.
-func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (errs error) {
+func (l *loader) ownRegistry(ctx context.Context) {
+	c := l.c
 	if !c.HasRegistry() {
-		return nil
+		return
 	}
 	r := c.Registry
 	c.RegistryPasswords = map[string]string{}
 	for field, u := range r.Logins {
-		var err error
-		if c.RegistryPasswords[u.Username], err = password(ctx, u, dir); err != nil {
-			errs = errors.Join(errs, fmt.Errorf("%s: %w", field, err))
-		}
+		c.RegistryPasswords[u.Username] = l.password(ctx, RegistryUsers, field, u)
 	}
 	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
 	if own.Credentials != nil {
-		own.Password = c.RegistryPasswords[own.Credentials.Username]
+		if own.Password = c.RegistryPasswords[own.Credentials.Username]; own.Password == "" {
+			c.lacks |= RegistryLogins
+		}
 	}
 	c.Registries = append(c.Registries, own)
 	mirror := "https://" + own.Host
@@ -76,5 +74,4 @@ func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (errs error) 
 			c.Registries[i].Mirrors = append([]string{mirror}, has...)
 		}
 	}
-	return errs
 }

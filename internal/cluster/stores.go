@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -17,22 +16,17 @@ type Store struct {
 	SecretKey, Token string
 	// ProxyPassword is the password for the store's proxy. It is secret.
 	ProxyPassword string
+	// Err is the reason why the store must not be used, if one of its secrets was not read.
+	Err error
 }
 
-// loadStore reads the files and secrets that a store refers to. field is the store's path in the cluster file.
-func loadStore(ctx context.Context, field string, s v1alpha1.S3Store, dir string) (Store, error) {
-	loaded := Store{S3Store: s}
-	var errs []error
-	if s.CA != "" {
-		var err error
-		if loaded.CAs, err = readCertificates(dir, s.CA); err != nil {
-			errs = append(errs, fmt.Errorf("%s.ca: %w", field, err))
-		}
-	}
+// store reads the files and secrets that a store refers to. field is the store's path in the cluster file.
+func (l *loader) store(ctx context.Context, field string, s v1alpha1.S3Store) Store {
+	loaded := Store{S3Store: s, CAs: l.publicFile(field+".ca", s.CA, readCertificates)}
 	secret := func(name string, source v1alpha1.Credentials) string {
-		value, err := password(ctx, source, dir)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s.%s: %w", field, name, err))
+		value := l.password(ctx, StoreKeys, field+"."+name, source)
+		if value == "" {
+			loaded.Err = fmt.Errorf("store %s: the secret of %s.%s is not available", s.Name, field, name)
 		}
 		return value
 	}
@@ -46,5 +40,5 @@ func loadStore(ctx context.Context, field string, s v1alpha1.S3Store, dir string
 	if s.Proxy != nil && s.Proxy.Credentials != nil {
 		loaded.ProxyPassword = secret("proxy.credentials", *s.Proxy.Credentials)
 	}
-	return loaded, errors.Join(errs...)
+	return loaded
 }

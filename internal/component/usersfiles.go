@@ -20,7 +20,7 @@ func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
 	owner, group, _ := strings.Cut(f.Owner, ":")
 	return files.File{
 		Path: f.Path, Mode: f.Permissions(), Owner: owner, Group: group,
-		Digest: resource.DigestOf(f.Content), Content: f.Content,
+		Digest: resource.DigestOf(f.Content), Content: f.Content, Withheld: f.Unread,
 		Secret: f.Permissions()&0o004 == 0, // plans do not show files that are not world-readable
 	}, true
 }

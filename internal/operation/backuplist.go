@@ -179,6 +179,10 @@ func FindBackupWithKeys(ctx context.Context, s *engine.Session, name string, key
 	if IsNewest(name) && len(all) > 0 {
 		k, warning, err := newestBackup(all)
 		warnAboutBackup(s, warning)
+		if len(unreachable) > 0 {
+			warnAboutBackup(s, "these locations were skipped, and may have a newer backup: "+
+				strings.Join(unreachable, "; "))
+		}
 		return k, err
 	}
 	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {

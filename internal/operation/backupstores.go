@@ -36,6 +36,9 @@ func openInStore(ctx context.Context, s *engine.Session, store cluster.Store, na
 // workstationAccess returns the settings with which the workstation reads a store. An instance role belongs to the
 // control plane hosts, so one of them fetches its credentials; the workstation never queries a metadata service.
 func workstationAccess(ctx context.Context, s *engine.Session, store cluster.Store) (backup.S3, error) {
+	if store.Err != nil {
+		return backup.S3{}, store.Err
+	}
 	access := backups.StoreOf(store)
 	if !access.InstanceRole {
 		return access, nil

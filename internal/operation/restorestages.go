@@ -78,10 +78,11 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 	round := engine.Round{Retries: stageRetries, Then: r.at(r.stage + 1)}
 	switch r.stage {
 	case fetchBackup:
-		if _, err := r.restoredCluster(v); err != nil { // find blockers now, not after everything has been stopped
+		whole, err := r.restoredCluster(v) // find blockers now, not after everything has been stopped
+		if err != nil {
 			return engine.Round{}, err
 		}
-		round.Steps, round.Then = r.fetchSteps(v), nil
+		round.Steps, round.Then = append(withheldFileChecks(whole.Steps), r.fetchSteps(v)...), nil
 		round.Explain = func(err error) error {
 			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 		}

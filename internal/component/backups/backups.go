@@ -87,7 +87,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Message: "cannot encode the backup settings: " + err.Error()}}
 		}
 		file := files.NewFile(backup.SettingsPath, string(told)+"\n")
-		file.Mode, file.Secret = 0o600, true
+		file = file.AsSecret(in.Cluster.Has(cluster.StoreKeys))
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Order: plan.Order{Needs: []plan.Goal{component.APIServer(h.Name)}}, Resources: []resource.Resource{
 				mount.Required{Dir: in.Cluster.Backup.Directory},

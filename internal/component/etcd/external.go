@@ -98,7 +98,7 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		a := x.Cluster.EtcdAccess
 		key := files.NewFile(etcdmember.ExternalDir+"/client.key", string(a.Key))
-		key.Mode, key.Secret = 0o600, true
+		key = key.AsSecret(x.Cluster.Has(cluster.ExternalEtcdKey))
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step},
 			Order: plan.Order{Needs: []plan.Goal{component.CAs(h.Name)},

@@ -89,7 +89,7 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 	restartOn := []resource.Resource{files.NewFile("/etc/systemd/system/"+Unit, service(c, h, p))}
 	if c.HoldsVIP(h) && c.Endpoint.Keepalived.Statistics.Wanted() {
 		password := files.NewFile(passwordPath, environment(c.StatisticsPassword))
-		password.Mode, password.Secret = 0o600, true
+		password = password.AsSecret(c.Has(cluster.StatisticsLogin))
 		restartOn = append(restartOn, password)
 	}
 	config := haproxyConfig(c, h)

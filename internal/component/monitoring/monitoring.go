@@ -69,6 +69,5 @@ func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []res
 func login(c *cluster.Cluster) files.File {
 	encoded := base64.StdEncoding.EncodeToString([]byte(c.Monitoring.Credentials.Username + ":" + c.MonitoringPassword))
 	file := files.NewFile(loginPath, fmt.Sprintf("LOGIN=%X\n", sha256.Sum256([]byte("Basic "+encoded))))
-	file.Mode, file.Secret = 0o600, true
-	return file
+	return file.AsSecret(c.Has(cluster.MonitoringLogin))
 }

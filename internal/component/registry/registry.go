@@ -133,8 +133,7 @@ func usersFile(c *cluster.Cluster) files.File {
 		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, pushes)
 	}
 	f := jsonFile(usersPath, users)
-	f.Mode, f.Secret = 0o600, true
-	return f
+	return f.AsSecret(c.Has(cluster.RegistryUsers))
 }
 
 func jsonFile(path string, content any) files.File {

@@ -91,6 +91,6 @@ func dockerLogins(c *cluster.Cluster) []resource.Resource {
 		return nil
 	}
 	f := files.NewFile("/.docker/config.json", dockerJSON(map[string]any{"auths": logins}))
-	f.Mode, f.Secret = 0o600, true
+	f = f.AsSecret(c.Has(cluster.RegistryLogins))
 	return []resource.Resource{files.Directory{Path: "/.docker", Mode: 0o700}, f}
 }

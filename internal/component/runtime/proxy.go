@@ -37,7 +37,7 @@ func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 	f := files.NewFile(proxyPath, fmt.Sprintf(
 		"# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file.\n"+
 			"HTTP_PROXY='%s'\nHTTPS_PROXY='%s'\nNO_PROXY='%s'\n", address, address, strings.Join(noProxy(c, h), ",")))
-	f.Mode, f.Secret = 0o600, true
+	f = f.AsSecret(c.Has(cluster.ProxyLogin))
 	return []files.File{f}
 }
 

@@ -34,7 +34,7 @@ func registries(c *cluster.Cluster) []resource.Resource {
 				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
 		f := files.NewFile(registryDir(r)+"/hosts.toml", hosts(r, byHost))
-		f.Mode, f.Secret = 0o600, true // the new or the old content may contain a password
+		f = f.AsSecret(c.Has(cluster.RegistryLogins)) // the new or the old content may contain a password
 		list = append(list, f)
 	}
 	return list

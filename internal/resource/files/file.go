@@ -33,6 +33,9 @@ type File struct {
 	// Secret keeps both the old and the new content out of plans. The content of a file that is not world-readable is
 	// kept out of plans anyway, unless ShowMasked is set.
 	Secret bool `json:"secret,omitempty"`
+	// Withheld is true if the content is unknown, because a secret was not available. An existing file is then neither
+	// compared nor changed, and a missing one blocks its step.
+	Withheld bool `json:"withheld,omitempty"`
 	// ShowMasked declares that Kubewright writes no secrets to the file, so plans show its content even if it is not
 	// world-readable. Anything that looks like a secret is masked, because the user or an administrator of the host may
 	// have added one. The masking happens on the host.
@@ -55,6 +58,16 @@ func NewFile(path, content string) File {
 	return File{Path: path, Digest: resource.DigestOf([]byte(content)), Content: []byte(content)}
 }
 
+// AsSecret returns the file as one that only root can read. If the secrets in it were not available, its content is
+// wrong, and is withheld.
+func (f File) AsSecret(available bool) File {
+	f.Mode, f.Secret = 0o600, true
+	if !available {
+		f.Withheld, f.Digest, f.Content = true, "", nil
+	}
+	return f
+}
+
 func (f File) ID() resource.ID { return resource.ID{Kind: "file", Name: f.Path} }
 
 func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
@@ -64,6 +77,10 @@ func (f File) Keeps() []string { return []string{f.Path} }
 
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	i, err := env.Files.Stat(f.Path)
+	if errors.Is(err, fs.ErrNotExist) && f.Withheld {
+		return resource.Observed{State: resource.Absent, Blocked: "the file is missing, and needs a secret that is " +
+			"not available; provide the secret, or remove its entry from the cluster file"}, nil
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -125,6 +142,9 @@ func (l *prefixWriter) Write(p []byte) (int, error) {
 func isText(b []byte) bool { return utf8.Valid(b) && !bytes.ContainsRune(b, 0) }
 
 func (f File) Diff(o resource.Observed) []resource.Change {
+	if f.Withheld {
+		return nil
+	}
 	if o.State == resource.Absent {
 		c := resource.Change{What: "present", Old: "absent", New: "present"}
 		if text, ok := f.displayText(f.Content, f.mode()); ok {

@@ -1,13 +1,25 @@
 package prompt
 
-import "context"
+import (
+	"bytes"
+	"context"
+	"sync"
+)
 
 // Sudo returns a function that gets a host's sudo password. That function runs the given shell command or, if there is
 // no command, prompts once for all hosts.
 func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
+		var known sync.Map // by host; the command's source may be down when a host is reconnected
 		return func(ctx context.Context, host string) ([]byte, error) {
-			return p.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
+			if password, found := known.Load(host); found {
+				return bytes.Clone(password.([]byte)), nil
+			}
+			password, err := p.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
+			if err == nil {
+				known.Store(host, bytes.Clone(password))
+			}
+			return password, err
 		}
 	}
 	return func(ctx context.Context, _ string) ([]byte, error) {

@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"compress/gzip"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// failingSecrets has password commands that leave a line in the file "calls", and fail.
+const failingSecrets = `registries:
+- {host: a.example, credentials: {username: a, passwordCommand: [sh, -c, "echo registry >>calls; false"]}}
+- {host: b.example, credentials: {username: b, passwordCommand: [sh, -c, "echo registry >>calls; false"]}}
+backup:
+  s3:
+  - bucket: backups
+    endpoint: https://s3.invalid
+    credentials: {username: a, passwordCommand: [sh, -c, "echo store >>calls; false"]}
+`
+
+func TestCommandsReadOnlyTheSecretsThatTheyUse(t *testing.T) {
+	const all, store = "registry\nstore\n", "store\n"
+	for _, try := range []struct {
+		line, calls string
+		refused     bool
+	}{
+		{line: "status"}, {line: "logs c1 kubelet"}, {line: "kubeconfig"}, {line: "history"}, {line: "node list"},
+		{line: "node cordon c1"}, {line: "backup now"}, {line: "reset --all --yes"},
+		{line: "etcd recover --from c1 --yes --cluster prod"},
+		{line: "backup list", calls: store},
+		{line: "doctor", calls: all}, {line: "restore newest --yes --cluster prod", calls: all},
+		{line: "plan", calls: all, refused: true}, {line: "apply --yes", calls: all, refused: true},
+		{line: "node add w1 192.0.2.21 --apply --yes", calls: all, refused: true},
+	} {
+		t.Run(try.line, func(t *testing.T) {
+			c := newMemoryCluster(t)
+			c.editFile(t, "hosts:", failingSecrets+"hosts:")
+			c.route("c1", nil)
+			out, code := c.run(try.line)
+			if calls, _ := os.ReadFile("calls"); string(calls) != try.calls {
+				t.Errorf("ran the password commands %q, want %q", calls, try.calls)
+			}
+			if dialed := strings.Contains(out, "no route to host"); dialed == try.refused ||
+				(code == exitUsage) != try.refused {
+				t.Errorf("exit code %d; want a refusal before connecting: %t\n%s", code, try.refused, out)
+			}
+		})
+	}
+}
+
+func TestWithheldFileIsNeitherWrittenNorDrift(t *testing.T) {
+	c := newMemoryCluster(t)
+	const path = "/etc/login"
+	for i, try := range []struct {
+		content   string
+		available bool
+		line      string
+		code      int
+		want      string
+	}{
+		{"user:", false, "apply --yes", exitFailed, ""},
+		{"user:password", true, "apply --yes", 0, "user:password"},
+		{"user:", false, "plan --detailed-exitcode", 0, "user:password"},
+		{"user:", false, "apply --yes", 0, "user:password"},
+	} {
+		c.steps = []plan.Step{{StepID: plan.StepID{Host: "c1", Name: "login"},
+			Resources: []resource.Resource{files.NewFile(path, try.content).AsSecret(try.available)}}}
+		out, code := c.run(try.line)
+		if got, _ := resource.ReadIfExists(c.env, path); code != try.code || string(got) != try.want {
+			t.Fatalf("step %d, %+v, exits with %d and leaves %q:\n%s", i, try, code, got, out)
+		}
+	}
+}
+
+func TestSupportBundleOmitsWhatItCannotRedact(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	c.route("c1", nil)
+	for _, secrets := range []string{"", failingSecrets} {
+		c.editFile(t, "hosts:", secrets+"hosts:")
+		out := c.mustRun(t, "support-bundle --out s.tar.gz")
+		packed, _ := os.ReadFile("s.tar.gz")
+		r, err := gzip.NewReader(strings.NewReader(string(packed)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		archive, _ := io.ReadAll(r)
+		for _, part := range []string{"/runs/", "/hosts/c1/"} {
+			if has := strings.Contains(string(archive), part); has != (secrets == "") ||
+				has == strings.Contains(out, "no logs or runs") {
+				t.Errorf("with the secrets %q, the archive has %s: %t\n%s", secrets, part, has, out)
+			}
+		}
+	}
+}
