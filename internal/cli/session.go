@@ -145,7 +145,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	o.Events, o.Holder = w.events, lockHolder(w.runID, doing+" "+w.cluster.Name)
-	w.Session, err = engine.Open(ctx, o)
+	w.Session, err = operation.Open(ctx, o)
 	if err != nil {
 		return nil, err
 	}

@@ -45,35 +45,29 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 
 // Nodes returns the Node objects, sorted by name. It takes no locks.
 func (s *Session) Nodes(ctx context.Context) ([]kubenode.NodeFound, error) {
-	var nodes []kubenode.NodeFound
-	err := s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := kubenode.NodesReport{API: api}
-		found, err := client.Look(ctx, []resource.Report{report})
-		if err != nil {
-			return err
-		}
-		if why := found.Get(report.ID(), &nodes); why != "" {
-			return errors.New(why)
-		}
-		return nil
-	})
-	return nodes, err
+	return query[[]kubenode.NodeFound](ctx, s,
+		func(api kubeapi.API) resource.Report { return kubenode.NodesReport{API: api} })
 }
 
 // QueryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
-func (s *Session) QueryPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
+func (s *Session) QueryPodTargets(ctx context.Context) (kubeapi.PodTargets, error) {
+	return query[kubeapi.PodTargets](ctx, s,
+		func(api kubeapi.API) resource.Report { return kubeapi.PodTargetsReport{API: api} })
+}
+
+func query[T any](ctx context.Context, s *Session, newReport func(kubeapi.API) resource.Report) (result T, err error) {
 	err = s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := kubeapi.PodTargetsReport{API: api}
+		report := newReport(api)
 		found, err := client.Look(ctx, []resource.Report{report})
 		if err != nil {
 			return err
 		}
-		if why := found.Get(report.ID(), &targets); why != "" {
+		if why := found.Get(report.ID(), &result); why != "" {
 			return errors.New(why)
 		}
 		return nil
 	})
-	return targets, err
+	return result, err
 }
 
 // ReadyControlPlanes returns the control planes whose API servers are ready.

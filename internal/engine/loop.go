@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -237,7 +236,7 @@ func (l Loop) runComplete(ctx context.Context, op Operation, at *progress) (fini
 	if err := l.runSteps(ctx, at, p); err != nil {
 		return false, err
 	}
-	if at.result.Done == 0 || hasPermanentFailure(at.result) && !(c.Urgent && l.rotationAdvanced(ctx, op, at)) {
+	if at.result.Done == 0 || hasPermanentFailure(at.result) && !l.advanced(ctx, op, c) {
 		return false, &IncompleteError{p, at.result, at.latest.canRollBack}
 	}
 	return false, nil
@@ -279,26 +278,22 @@ func (l Loop) runSteps(ctx context.Context, at *progress, p *plan.Plan) (err err
 	return err
 }
 
-// rotationAdvanced reports whether the steps that just ran advanced a key rotation by a stage.
-func (l Loop) rotationAdvanced(ctx context.Context, op Operation, at *progress) bool {
-	if l.Target.Refresh(ctx) != nil {
+// advanced reports whether the steps that just ran advanced urgent work.
+func (l Loop) advanced(ctx context.Context, op Operation, c *Complete) bool {
+	if c.Advanced == nil || l.Target.Refresh(ctx) != nil {
 		return false
 	}
 	needs := op.Needs()
-	needs.Keys, needs.Preflight = false, nil
+	needs.Details = nil
 	now, err := l.Target.Snapshot(ctx, needs)
-	before, _ := keyring.State(at.latest.Cluster, at.latest.Hosts)
-	after, _ := keyring.State(at.latest.Cluster, now.Hosts)
-	return err == nil && after.Serial > before.Serial
+	return err == nil && c.Advanced(now)
 }
 
 // nothingLeft returns the result of an operation whose latest plan has no work.
 func (l Loop) nothingLeft(at *progress) error {
 	p := at.latest.plan
-	for _, q := range p.Problems {
-		if q.Kind == plan.KindRotation {
-			l.event(event.Event{Kind: event.Note, Message: q.String()})
-		}
+	for _, note := range at.latest.Complete.Reminders {
+		l.event(event.Event{Kind: event.Note, Message: note})
 	}
 	if p.Empty() {
 		return nil

@@ -66,8 +66,11 @@ type Complete struct {
 	Reversible bool
 	// Only, if not empty, names the only steps that may run in this round.
 	Only string
-	// Urgent continues the run despite failed steps, as long as each round advances a key rotation.
-	Urgent bool
+	// Advanced, if not nil, marks urgent work. The run continues despite failed steps, as long as Advanced reports
+	// progress in the snapshot after each round. That snapshot has no details.
+	Advanced func(Snapshot) bool
+	// Reminders holds the notes to show when no work is left.
+	Reminders []string
 	// SkipApplications leaves manifests and charts unchanged, as partial rounds always do.
 	SkipApplications bool
 }

@@ -40,10 +40,7 @@ func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 // next takes a snapshot, and asks the operation for its next round.
 func (l Loop) next(ctx context.Context, op Operation, at *progress) (err error) {
 	needs := op.Needs()
-	if needs.Preflight != nil {
-		checks := *needs.Preflight
-		checks.Confirmed, needs.Preflight = at.confirmed, &checks
-	}
+	needs.confirmed = at.confirmed
 	at.latest = plannedRound{}
 	next := &at.latest
 	if next.Snapshot, err = l.Target.Snapshot(ctx, needs); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
@@ -53,13 +52,20 @@ type Options struct {
 	Run run.Options
 }
 
+// Keyring answers the hosts' requests for certificates and secrets.
+type Keyring interface {
+	agent.Keys
+	// Authorize limits each host's requests to those of its steps.
+	Authorize([]plan.Step)
+}
+
 // Session holds the connections to a set of hosts, their facts and, once taken, their locks.
 type Session struct {
 	o     Options
 	file  *cluster.Cluster // the cluster file as read; Options.Cluster omits machines being renamed
 	fleet *fleet.Fleet
 	blobs *fleet.Blobs
-	keys  *keyring.Keyring
+	keys  Keyring
 	fresh string // the ID to use for a new cluster
 	// revisions holds the history, as far as snapshots have read it.
 	revisions *revisions.Store
@@ -72,7 +78,7 @@ type Session struct {
 }
 
 // Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
-func Open(ctx context.Context, o Options) (*Session, error) {
+func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*Session, error) {
 	limitGarbage(len(o.Cluster.Hosts))
 	id, err := NewID()
 	if err != nil {
@@ -82,9 +88,7 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 	s.blobs = fleet.NewBlobs(o.Blobs, func(message string) {
 		s.fleet.Event(event.Event{Kind: event.Note, Message: message})
 	})
-	s.keys = keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
-		return s.fleet.Shared(ctx, host)
-	})
+	s.keys = newKeyring(s)
 	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
 	s.revisions = revisions.New(s.fleet, s.warn)
 	begin := s.fleet.GatherFacts
@@ -118,7 +122,7 @@ func (s *Session) Holder() agent.Holder { return s.o.Holder }
 func (s *Session) Fleet() *fleet.Fleet { return s.fleet }
 
 // Keyring returns the keys that hosts may request during this session.
-func (s *Session) Keyring() *keyring.Keyring { return s.keys }
+func (s *Session) Keyring() Keyring { return s.keys }
 
 // OfferFile lets hosts download a file from the workstation by its digest.
 func (s *Session) OfferFile(digest, path string) { s.blobs.AddFile(digest, path) }

@@ -6,15 +6,11 @@ import (
 	"maps"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
-	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
@@ -30,22 +26,13 @@ type Needs struct {
 	Forget []string
 	// ClusterID is the ID to use if the hosts have none. By default, it is random.
 	ClusterID string
-	// Keys observes the cluster's keys and the external etcd. Rotations also determines which key rotations advance.
-	Keys, Rotations bool
 	// Nodes lists the Node objects, and fails if no API server responds.
 	Nodes bool
-	// Preflight, if not nil, runs the checks that precede a change.
-	Preflight *Preflight
-}
+	// Details, if not nil, makes the operation's own queries once the rest of the snapshot is taken. Its argument
+	// confirmed is true if the user has already confirmed the run's plan.
+	Details func(ctx context.Context, s *Session, v Snapshot, confirmed bool) (any, error)
 
-// Preflight configures the checks that precede a change.
-type Preflight struct {
-	// Kubernetes is the desired version, or empty if none was requested.
-	Kubernetes string
-	// Bundles lists all available bundles, newest first.
-	Bundles []*bundle.Bundle
-	// Confirmed skips the checks whose findings only appear in the plan that the user confirms. The loop sets it.
-	Confirmed bool
+	confirmed bool
 }
 
 // Snapshot is the observed state of a cluster at one time. It must not be modified.
@@ -68,14 +55,9 @@ type Snapshot struct {
 	Conflicts []plan.Finding
 	// RefusedRenames reports why hosts cannot be renamed.
 	RefusedRenames []plan.Finding
-	Keys           keyring.Keys
-	// External is the state of the external etcd, and ExternalErrors reports the queries of it that failed.
-	External       etcd.External
-	ExternalErrors []plan.Finding
 	Nodes          []kubenode.NodeFound
-	// Preflight holds the findings of the checks that precede a change. ToInstall holds those of them that name a
-	// component, such as a network plugin, that the user still has to install.
-	Preflight, ToInstall []plan.Finding
+	// Details holds the result of Needs.Details.
+	Details any
 	// Failed lists the steps that failed in earlier rounds of this run that were marked KeepGoing.
 	Failed []plan.StepID
 }
@@ -100,19 +82,13 @@ func (s *Session) Snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	if err := s.observeHistory(ctx, &v); err != nil {
 		return v, err
 	}
-	if needs.Keys {
-		if v.External, v.ExternalErrors, err = s.queryExternalEtcd(ctx, v); err != nil {
-			return v, err
-		}
-		v.Keys = s.observeKeys(ctx, v, needs.Rotations)
-	}
 	if needs.Nodes {
 		if v.Nodes, err = s.Nodes(ctx); err != nil {
 			return v, err
 		}
 	}
-	if needs.Preflight != nil {
-		if v.Preflight, v.ToInstall, err = s.preflight(ctx, v, *needs.Preflight); err != nil {
+	if needs.Details != nil {
+		if v.Details, err = needs.Details(ctx, s, v, needs.confirmed); err != nil {
 			return v, err
 		}
 	}
@@ -129,17 +105,4 @@ func takeFormer[V any](c *cluster.Cluster, all map[string]V) map[string]V {
 		delete(all, name)
 	}
 	return former
-}
-
-// observeKeys determines the cluster's keys and, if rotations is true, which key rotations advance.
-func (s *Session) observeKeys(ctx context.Context, v Snapshot, rotations bool) keyring.Keys {
-	keys := s.keys.Current(v.Cluster, v.Hosts)
-	if !rotations || !inventory.Bootstrapped(v.Hosts) {
-		return keys
-	}
-	return s.keys.Rotate(v.Cluster, v.Hosts, v.Leaving, keys,
-		func(reports map[string][]resource.Report, limit time.Duration) map[string]resource.Found {
-			found, _ := s.fleet.CollectReports(ctx, reports, limit) // a missing report blocks the rotation
-			return found
-		})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -40,13 +41,13 @@ type Apply struct {
 
 // Needs implements Operation.
 func (a Apply) Needs() engine.Needs {
-	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Keys: a.Components != nil,
-		Rotations: true, Preflight: &engine.Preflight{Kubernetes: a.Kubernetes, Bundles: a.Bundles}}
+	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Details: a.observe}
 }
 
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	c := v.Cluster
+	d, _ := v.Details.(details)
 	var renamed, interrupted, undone []plan.Finding
 	if a.restoring == nil && a.restored == nil {
 		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
@@ -61,8 +62,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	var ofComponents []plan.Finding
 	if a.Components != nil {
 		var more []plan.Step
-		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: v.Keys,
-			External: v.External, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
+		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
+			External: d.external, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
 			Stored: v.Stored, FirstStep: inventory.IdentityStep})
 		steps = append(steps, more...)
 	}
@@ -74,9 +75,9 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
-		Reversible: !upgrade.ChangesMinor(c, v.Hosts), Urgent: v.Keys.Compromised,
+		Reversible:       !upgrade.ChangesMinor(c, v.Hosts),
 		SkipApplications: a.restored != nil, File: a.File, Restored: a.backup}
-	if v.Keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
+	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	}
 	steps, ofFiles := all.DropConflictingFiles(c, steps)
@@ -85,15 +86,32 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		r.Backup = removalBackup(v)
 	}
 	// The warning about removing many hosts comes early, so that it is not overlooked.
-	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, v.ExternalErrors, ofComponents,
-		ofInventory, ofFiles, v.Preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
+	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
+		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
 	r.Findings = slices.Concat(renamed, r.Findings, undone)
+	for _, f := range r.Findings {
+		if f.Kind == plan.KindRotation {
+			whole.Reminders = append(whole.Reminders, f.String())
+		}
+	}
+	if d.keys.Compromised {
+		hurryRotation(r, v)
+	}
+	return r, nil
+}
+
+// hurryRotation keeps a few broken hosts from delaying the replacement of a compromised key.
+func hurryRotation(r engine.Round, v engine.Snapshot) {
+	before, _ := keyring.State(v.Cluster, v.Hosts)
+	r.Complete.Advanced = func(now engine.Snapshot) bool {
+		after, _ := keyring.State(v.Cluster, now.Hosts)
+		return after.Serial > before.Serial
+	}
 	for i, g := range r.Groups {
-		if whole.Urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
+		if g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
 			r.Groups[i].StopAfter = g.AtOnce + 1
 		}
 	}
-	return r, nil
 }
 
 // coveredHosts returns the hosts in the cluster file, and the departing hosts that have steps.
@@ -117,7 +135,8 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	if err == nil {
 		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Verify: verifyPodNetwork(s)})
 	}
-	return last.ToInstall, s.FinalError(ctx, err)
+	d, _ := last.Details.(details)
+	return d.toInstall, s.FinalError(ctx, err)
 }
 
 // verifyPodNetwork returns a hook that tests the Pod network.

@@ -94,7 +94,7 @@ func componentsVariant(op engine.Operation) string {
 		}
 		return "apply"
 	case restoration:
-		if op.Needs().Keys {
+		if op.Needs().Details != nil {
 			return fmt.Sprint("stage ", op.stage, " of ", op.ID)
 		}
 	}

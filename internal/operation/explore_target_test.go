@@ -168,7 +168,7 @@ func (w *clusterModel) Snapshot(ctx context.Context, needs engine.Needs) (engine
 
 func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	c := w.input.Cluster
-	v := engine.Snapshot{Time: time.Now(), Cluster: c, Keys: w.input.Keys, External: w.input.External,
+	v := engine.Snapshot{Time: time.Now(), Cluster: c, Details: details{keys: w.input.Keys, external: w.input.External},
 		Hosts: map[string]facts.Host{}, Missing: map[string]string{},
 		Former: map[string]facts.Host{}, FormerMissing: map[string]string{}}
 	connect := func(name string, hosts map[string]facts.Host, missing map[string]string) {

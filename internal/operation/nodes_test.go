@@ -95,7 +95,7 @@ func newSingleHost(t *testing.T) *singleHost {
 			`}, status: {conditions: [{type: Ready, status: "True"}]}}`)
 	}
 	var serving sync.WaitGroup
-	c.Session, err = engine.Open(t.Context(), engine.Options{
+	c.Session, err = operation.Open(t.Context(), engine.Options{
 		Cluster: model, Holder: agent.Holder{Run: "run 1"},
 		Events: func(v event.Event) {
 			if c.onEvent != nil {

@@ -71,7 +71,7 @@ func (l *lostQuorum) open(t *testing.T) *engine.Session {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := engine.Open(t.Context(), engine.Options{
+	s, err := operation.Open(t.Context(), engine.Options{
 		Cluster: &cluster.Cluster{Cluster: spec}, Holder: agent.Holder{Run: "run 1"}, Events: func(event.Event) {},
 		Blobs: noBlobs{}, Run: run.Options{HealthyWithin: time.Millisecond},
 		Connect: func(_ context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {

@@ -64,7 +64,7 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 		saved[path] = f.Content
 	}
 	hosts, _ := s.FileHosts()
-	state, err := s.Keyring().UseBackup(ctx, s.Cluster(), hosts, saved, fileKey)
+	state, err := keyringOf(s).UseBackup(ctx, s.Cluster(), hosts, saved, fileKey)
 	return openedBackup{a, fileKey, state}, err
 }
 

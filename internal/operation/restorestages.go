@@ -64,8 +64,10 @@ func (r restoration) at(stage restoreStage) restoration {
 
 // Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
 func (r restoration) Needs() engine.Needs {
-	needs := engine.Needs{Leaving: true, ClusterID: r.apply.clusterID,
-		Keys: r.stage == fetchBackup || r.stage == startAPI, Nodes: r.stage == pruneStaleState}
+	needs := engine.Needs{Leaving: true, ClusterID: r.apply.clusterID, Nodes: r.stage == pruneStaleState}
+	if r.stage == fetchBackup || r.stage == startAPI {
+		needs.Details = r.observe
+	}
 	if r.stage <= stopCluster {
 		for _, h := range r.removed {
 			needs.Former = append(needs.Former, h.Name)

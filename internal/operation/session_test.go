@@ -954,7 +954,7 @@ type session struct {
 }
 
 func open(ctx context.Context, o options) (*session, error) {
-	s, err := engine.Open(ctx, o.Options)
+	s, err := operation.Open(ctx, o.Options)
 	return &session{s, o.Apply}, err
 }
 

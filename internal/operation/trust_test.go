@@ -50,7 +50,7 @@ func inventoryWith(c *cluster.Cluster, more ...facts.InventoryHost) *facts.Inven
 func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.Input, contacted []string) {
 	t.Helper()
 	var mu sync.Mutex
-	s, err := engine.Open(t.Context(), engine.Options{Cluster: w.Cluster, Events: func(event.Event) {},
+	s, err := Open(t.Context(), engine.Options{Cluster: w.Cluster, Events: func(event.Event) {},
 		Connect: func(_ context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -71,11 +71,11 @@ func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.
 		t.Fatal(err)
 	}
 	defer s.Close()
-	v, err := s.Snapshot(t.Context(), engine.Needs{Renames: true, Leaving: true, Keys: true})
+	v, err := s.Snapshot(t.Context(), engine.Needs{Renames: true, Leaving: true})
 	if err != nil || len(v.Missing) > 0 {
 		t.Fatal(err, v.Missing)
 	}
-	v.Keys = w.Keys
+	v.Details = details{keys: w.Keys, external: etcd.RecordedExternal(v.Cluster, v.Hosts, v.Leaving)}
 	r, err := Apply{Components: all.Standard(clustertest.Everything())}.Next(v)
 	if err != nil {
 		t.Fatal(err)

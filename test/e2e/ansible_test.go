@@ -368,7 +368,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	defer func() { _ = journal.Close() }()
-	s, err := engine.Open(ctx, engine.Options{
+	s, err := operation.Open(ctx, engine.Options{
 		Cluster: c, Connect: fleet.OverSSH(dialer, agent.BinariesOf(binary), nil),
 		Blobs:  blobsOf{store},
 		Events: func(v event.Event) { journal.Record(v); view.Event(v) },

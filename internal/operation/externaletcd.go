@@ -1,4 +1,4 @@
-package engine
+package operation
 
 import (
 	"context"
@@ -18,26 +18,26 @@ const externalTime = 10 * time.Second
 
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
-func (s *Session) queryExternalEtcd(ctx context.Context, w Snapshot) (etcd.External, []plan.Finding, error) {
-	x := etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
-	if !w.Cluster.Etcd.External.Wanted() {
+func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.Finding, error) {
+	x := etcd.RecordedExternal(o.Cluster, o.Hosts, o.Leaving)
+	if !o.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
 	}
 	x.Found = map[string]etcd.ExternalFound{}
 	var mu sync.Mutex
 	var failed []plan.Finding
-	err := s.fleet.Each(ctx, func(name string) {
-		h := w.Cluster.Host(name)
-		if _, answered := w.Hosts[name]; !answered || h == nil || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+	err := o.session.Fleet().Each(ctx, func(name string) {
+		h := o.Cluster.Host(name)
+		if _, answered := o.Hosts[name]; !answered || h == nil || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, externalTime)
 		defer cancel()
-		client, err := s.fleet.Connected(limited, name)
+		client, err := o.session.Fleet().Connected(limited, name)
 		if err != nil {
 			return // the host's own steps report the error
 		}
-		file, machine := etcd.ExternalQuestions(w.Cluster, x.Hosts, name)
+		file, machine := etcd.ExternalQuestions(o.Cluster, x.Hosts, name)
 		reports := []resource.Report{file}
 		if machine != nil {
 			reports = append(reports, *machine)

@@ -1,0 +1,83 @@
+package operation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Open opens a session in which operations can run; see engine.Open.
+func Open(ctx context.Context, o engine.Options) (*engine.Session, error) {
+	return engine.Open(ctx, o, func(s *engine.Session) engine.Keyring {
+		return keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
+			return s.Fleet().Shared(ctx, host)
+		})
+	})
+}
+
+// keyringOf returns the keyring of a session from Open.
+func keyringOf(s *engine.Session) *keyring.Keyring { return s.Keyring().(*keyring.Keyring) }
+
+// details holds the observations that an apply or a restore adds to a snapshot.
+type details struct {
+	keys keyring.Keys
+	// external is the state of the external etcd, and externalErrors reports the queries of it that failed.
+	external       etcd.External
+	externalErrors []plan.Finding
+	// preflight holds the findings of the checks that precede a change. toInstall holds those of them that name a
+	// component, such as a network plugin, that the user still has to install.
+	preflight, toInstall []plan.Finding
+}
+
+// observer queries the hosts for the details of a snapshot.
+type observer struct {
+	engine.Snapshot
+	session *engine.Session
+}
+
+// observeKeys returns details with only the cluster's keys and the external etcd.
+func (o observer) observeKeys(ctx context.Context) (d details, err error) {
+	if d.external, d.externalErrors, err = o.queryExternalEtcd(ctx); err == nil {
+		d.keys = keyringOf(o.session).Current(o.Cluster, o.Hosts)
+	}
+	return d, err
+}
+
+// observe returns the details for a restore, which advances no key rotation and has checks of its own.
+func (restoration) observe(ctx context.Context, s *engine.Session, v engine.Snapshot, _ bool) (any, error) {
+	return observer{v, s}.observeKeys(ctx)
+}
+
+// observe returns the details for an apply.
+func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot, confirmed bool) (_ any, err error) {
+	o, d := observer{v, s}, details{}
+	if a.Components != nil {
+		if d, err = o.observeKeys(ctx); err != nil {
+			return nil, err
+		}
+		if inventory.Bootstrapped(v.Hosts) {
+			d.keys = keyringOf(s).Rotate(v.Cluster, v.Hosts, v.Leaving, d.keys,
+				func(reports map[string][]resource.Report, limit time.Duration) map[string]resource.Found {
+					found, _ := s.Fleet().CollectReports(ctx, reports, limit) // a missing report blocks the rotation
+					return found
+				})
+		}
+	}
+	if d.preflight, err = o.endpointProblems(ctx); err != nil {
+		return nil, err
+	}
+	d.toInstall = o.checkPrerequisites(ctx)
+	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
+	if !confirmed { // these findings matter only in the plan that the user confirms
+		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx))
+	}
+	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
+	return d, nil
+}
