@@ -2,7 +2,6 @@ package application
 
 import (
 	"encoding/json"
-	"maps"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
@@ -31,23 +30,8 @@ func mergeValues(c v1alpha1.Chart, resolve func(string) string) (json.RawMessage
 			if !ok {
 				return nil, f.errorAt(n.Line, "expected a map of values, such as replicas: 2")
 			}
-			merged = merge(merged, values)
+			merged = kubeyaml.Merge(merged, values)
 		}
 	}
-	return json.Marshal(merge(merged, c.Values))
-}
-
-// merge returns base with the values of override, and changes neither. Maps are merged, and all other values are
-// replaced. A null is kept, because Helm uses it to delete one of the chart's defaults.
-func merge(base, override map[string]any) map[string]any {
-	merged := map[string]any{}
-	maps.Copy(merged, base)
-	for key, value := range override {
-		below, wasMap := merged[key].(map[string]any)
-		if above, isMap := value.(map[string]any); isMap && wasMap {
-			value = merge(below, above)
-		}
-		merged[key] = value
-	}
-	return merged
+	return json.Marshal(kubeyaml.Merge(merged, c.Values))
 }

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
@@ -31,13 +32,13 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
-	all := merge(own, in.Cluster.Kubelet.Config)
+	all := kubeyaml.Merge(own, in.Cluster.Kubelet.Config)
 	if in.Cluster.Standalone(h) {
 		all = standaloneConfig(all)
 	}
 	if in.Keys.HasKubeletCA(rotation.Trusting) {
 		ca := map[string]any{"clientCAFile": rotation.Kubelet.Path()}
-		all = merge(all, map[string]any{"authentication": map[string]any{"x509": ca}})
+		all = kubeyaml.Merge(all, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}
 	return marshalConfig(all)
 }
@@ -45,7 +46,7 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 // Configuration returns the settings that all kubelets share, as kubeadm stores them in the kubelet-config ConfigMap
 // for "kubeadm join".
 func Configuration(c *cluster.Cluster) (string, error) {
-	return marshalConfig(merge(common(c), c.Kubelet.Config))
+	return marshalConfig(kubeyaml.Merge(common(c), c.Kubelet.Config))
 }
 
 func marshalConfig(config map[string]any) (string, error) {
@@ -144,32 +145,4 @@ func standaloneConfig(config map[string]any) map[string]any {
 		"readOnlyPort":  0,
 	})
 	return config
-}
-
-// merge returns own overlaid with over. Nested maps are merged, and all other values are replaced.
-func merge(own, over map[string]any) map[string]any {
-	merged := maps.Clone(own)
-	for name, value := range over {
-		inner, isMap := value.(map[string]any)
-		if below, both := asMap(merged[name]); isMap && both {
-			value = merge(below, inner)
-		}
-		merged[name] = value
-	}
-	return merged
-}
-
-// asMap converts value to a map[string]any, and reports whether it is a map.
-func asMap(value any) (map[string]any, bool) {
-	switch m := value.(type) {
-	case map[string]any:
-		return m, true
-	case map[string]string:
-		all := map[string]any{}
-		for k, v := range m {
-			all[k] = v
-		}
-		return all, true
-	}
-	return nil, false
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -251,7 +252,7 @@ func resolverCopies(in component.Context, h v1alpha1.Host, f facts.Host) []resou
 	if in.Cluster.Addons.CoreDNS.Disabled {
 		return nil
 	}
-	path, set := merge(hostSettings(f), in.Cluster.Kubelet.Config)["resolvConf"].(string)
+	path, set := kubeyaml.Merge(hostSettings(f), in.Cluster.Kubelet.Config)["resolvConf"].(string)
 	if !set {
 		path = "/etc/resolv.conf"
 	}

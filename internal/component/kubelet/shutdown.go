@@ -28,7 +28,7 @@ func shutdownDefaults(config map[string]any) map[string]any {
 			return nil
 		}
 	}
-	gates, _ := asMap(config["featureGates"])
+	gates, _ := config["featureGates"].(map[string]any)
 	if gate := gates["GracefulNodeShutdown"]; gate == false || gate == nil && gates["AllBeta"] == false {
 		return nil
 	}

@@ -2,11 +2,11 @@ package kubeproxy
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 )
@@ -28,7 +28,7 @@ func configuration(in component.Context) (string, error) {
 		config["conntrack"] = map[string]any{"maxPerCore": 0, "tcpEstablishedTimeout": "0s",
 			"tcpCloseWaitTimeout": "0s"}
 	}
-	b, err := yaml.Marshal(merged(config, in.Cluster.KubeProxy.Config))
+	b, err := yaml.Marshal(kubeyaml.Merge(config, in.Cluster.KubeProxy.Config))
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the KubeProxyConfiguration: %w", err)
 	}
@@ -52,20 +52,6 @@ func anySharedKernel(in component.Context) bool {
 		}
 	}
 	return false
-}
-
-// merged returns our configuration overlaid with the user's fields. Nested objects are merged.
-func merged(ours, users map[string]any) map[string]any {
-	all := maps.Clone(ours)
-	for name, value := range users {
-		if below, ok := value.(map[string]any); ok {
-			if own, ok := all[name].(map[string]any); ok {
-				value = merged(own, below)
-			}
-		}
-		all[name] = value
-	}
-	return all
 }
 
 // kubeconfig returns kube-proxy's kubeconfig, which uses the cluster endpoint and the Pod's service account token.

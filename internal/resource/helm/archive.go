@@ -16,6 +16,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -151,7 +152,7 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 // enabledCRDs returns the crds directories of a chart and of the subcharts that the values enable. Helm has no command
 // for this: "helm show crds" ignores the values, and "helm template" fails for charts that need a cluster.
 func (c *chart) enabledCRDs(values map[string]any) []crdFile {
-	values = overlay(c.defaults, values)
+	values = kubeyaml.Merge(c.defaults, values)
 	files := slices.Clone(c.crds)
 	for _, sub := range c.subcharts {
 		uses := slices.DeleteFunc(slices.Clone(c.Dependencies), func(d dependency) bool { return d.Name != sub.Name })
@@ -167,8 +168,8 @@ func (c *chart) enabledCRDs(values map[string]any) []crdFile {
 					inherited[name] = v
 				}
 			}
-			subValues := overlay(overlay(sub.defaults, given), inherited)
-			if d.enabled(overlay(values, map[string]any{key: subValues})) {
+			subValues := kubeyaml.Merge(kubeyaml.Merge(sub.defaults, given), inherited)
+			if d.enabled(kubeyaml.Merge(values, map[string]any{key: subValues})) {
 				files = append(files, sub.enabledCRDs(subValues)...)
 			}
 		}

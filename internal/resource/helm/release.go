@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -68,7 +69,7 @@ func (r Release) parse() (want desired, err error) {
 	if len(r.Values) > 0 && json.Unmarshal(r.Values, &want.values) != nil {
 		return want, errors.New("the values are not a map")
 	}
-	want.values = overlay(want.values, nil) // no values and empty values are the same
+	want.values = kubeyaml.Merge(want.values, nil) // no values and empty values are the same
 	if want.chart, err = readChart(r.Archive); err != nil {
 		return want, err
 	}

@@ -11,21 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// overlay merges two sets of values without modifying them. Maps are merged, and other values of top replace those of
-// base.
-func overlay(base, top map[string]any) map[string]any {
-	merged := map[string]any{}
-	maps.Copy(merged, base)
-	for key, v := range top {
-		below, _ := base[key].(map[string]any)
-		if above, ok := v.(map[string]any); ok {
-			v = overlay(below, above)
-		}
-		merged[key] = v
-	}
-	return merged
-}
-
 // lookUp returns the value at a path, or nil if there is none.
 func lookUp(v any, path ...string) any {
 	for _, key := range path {
