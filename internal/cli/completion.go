@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
@@ -98,11 +99,7 @@ func hostChoices(c *cobra.Command) []string {
 	if err != nil {
 		return nil
 	}
-	var names []string
-	for _, h := range spec.Hosts {
-		names = append(names, h.Name)
-	}
-	return names
+	return cluster.Names(spec.Hosts)
 }
 
 // versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the

@@ -249,10 +249,7 @@ func (w *clusterSession) checkHostName(host string) error {
 	if w.cluster.Host(host) != nil {
 		return nil
 	}
-	var names []string
-	for _, h := range w.cluster.Hosts {
-		names = append(names, h.Name)
-	}
+	names := cluster.Names(w.cluster.Hosts)
 	return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
 }
 

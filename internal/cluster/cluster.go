@@ -162,3 +162,11 @@ func (f File) Permissions() fs.FileMode {
 	_, _ = fmt.Sscanf(strings.TrimPrefix(f.Mode, "0o"), "%o", &m)
 	return m.Perm()
 }
+
+// Names returns the names of hosts, in the same order.
+func Names(hosts []v1alpha1.Host) (names []string) {
+	for _, h := range hosts {
+		names = append(names, h.Name)
+	}
+	return names
+}

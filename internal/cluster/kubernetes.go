@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // NodeAddress returns a host's node address, which is its first internal address. It returns "" if that is not known
@@ -118,9 +119,25 @@ func (c *Cluster) ClusterDNS() []string {
 	if len(c.Kubelet.ClusterDNS) > 0 {
 		return c.Kubelet.ClusterDNS
 	}
-	var list []string
-	for _, a := range c.ServiceAddress(10) {
-		list = append(list, a.String())
+	return words.Strings(c.ServiceAddress(10))
+}
+
+// Prefixes parses CIDRs, and skips invalid ones.
+func Prefixes(texts []string) (list []netip.Prefix) {
+	for _, s := range texts {
+		if p, err := netip.ParsePrefix(s); err == nil {
+			list = append(list, p)
+		}
 	}
 	return list
+}
+
+// AddressInFamily returns the first address in the IP family of like, or the zero Addr if there is none.
+func AddressInFamily(addresses []string, like netip.Addr) netip.Addr {
+	for _, s := range addresses {
+		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is4() == like.Is4() {
+			return a.Unmap()
+		}
+	}
+	return netip.Addr{}
 }

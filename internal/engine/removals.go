@@ -34,11 +34,7 @@ func (e *ProtectedError) Error() string {
 }
 
 func joinSubjects(subjects []resource.Subject) string {
-	var names []string
-	for _, s := range subjects {
-		names = append(names, s.String())
-	}
-	return words.Join(names, 10)
+	return words.Join(words.Strings(subjects), 10)
 }
 
 // protection returns the removals in a plan that need confirmation, or nil. A cluster file can turn the protection on

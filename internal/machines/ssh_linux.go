@@ -18,6 +18,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // Result is the output and exit code of a command on a machine.
@@ -227,9 +229,6 @@ func (s *Set) writeSSHFiles(n network) error {
 }
 
 func knownHost(addresses []netip.Addr, name string, key ssh.PublicKey) string {
-	var hosts []string
-	for _, a := range addresses {
-		hosts = append(hosts, a.String())
-	}
+	hosts := words.Strings(addresses)
 	return fmt.Sprintf("%s,%s %s", strings.Join(hosts, ","), name, ssh.MarshalAuthorizedKey(key))
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -22,10 +23,7 @@ const resetStep = "reset"
 // ResettableHosts returns the names of the hosts that can be reset: those in the cluster file, and those that were
 // removed from it but are still in the inventory.
 func ResettableHosts(s *engine.Session) []string {
-	var names []string
-	for _, h := range s.Cluster().Hosts {
-		names = append(names, h.Name)
-	}
+	names := cluster.Names(s.Cluster().Hosts)
 	hosts, _ := s.FileHosts()
 	return append(names, slices.Sorted(maps.Keys(inventory.NotInFile(s.Cluster(), hosts, nil)))...)
 }

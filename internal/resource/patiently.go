@@ -53,3 +53,13 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 
 // AnswerTime is the timeout for a single query. A healthy service responds in a fraction of it.
 const AnswerTime = 5 * time.Second
+
+// Sleep waits for d, or returns the error of ctx if it is done first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -63,7 +63,7 @@ func (b *board) host(name string) *boardHost {
 	if h == nil {
 		h = &boardHost{name: name, since: b.start}
 		b.hosts[name] = h
-		i, _ := slices.BinarySearchFunc(b.names, name, natural)
+		i, _ := slices.BinarySearchFunc(b.names, name, CompareNames)
 		b.names = slices.Insert(b.names, i, name)
 		b.widestName = max(b.widestName, columns(name))
 	}

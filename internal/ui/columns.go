@@ -120,8 +120,8 @@ func Fold(s string, n, lines int) []string {
 	return all
 }
 
-// natural compares names in natural order, so that m9 sorts before m10.
-func natural(a, b string) int {
+// CompareNames compares names in natural order, so that m9 sorts before m10.
+func CompareNames(a, b string) int {
 	whole := cmp.Compare(a, b)
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)

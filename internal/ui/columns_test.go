@@ -56,7 +56,7 @@ func TestNatural(t *testing.T) {
 	got := slices.Clone(want)
 	slices.Sort(got)
 	slices.Reverse(got)
-	slices.SortFunc(got, natural)
+	slices.SortFunc(got, CompareNames)
 	if !slices.Equal(got, want) {
 		t.Errorf("the order is %s", strings.Join(got, " "))
 	}

@@ -45,3 +45,11 @@ func Truncate(items []string, limit int) []string {
 	}
 	return items
 }
+
+// Strings returns the result of String for each item.
+func Strings[T fmt.Stringer](items []T) (texts []string) {
+	for _, item := range items {
+		texts = append(texts, item.String())
+	}
+	return texts
+}

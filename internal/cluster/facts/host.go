@@ -4,8 +4,12 @@
 package facts
 
 import (
+	"cmp"
 	"net/netip"
+	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // Host holds the facts of one host.
@@ -237,4 +241,9 @@ type Leaver struct {
 	// Renamed is the host's new name in the cluster file, or empty if it was removed from the file. A renamed host
 	// leaves the cluster and then rejoins under the new name.
 	Renamed string
+}
+
+// AddressList formats the host's addresses for a message.
+func (h Host) AddressList() string {
+	return cmp.Or(strings.Join(words.Strings(h.Addresses), ", "), "none")
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // Superseded is the result of Problem for a certificate whose CA is still trusted but no longer signs.
@@ -85,10 +87,7 @@ func (r Request) differs(c *x509.Certificate) string {
 			names = append(names, a.Unmap().String())
 		}
 	}
-	wanted := r.dnsNames()
-	for _, a := range r.addresses() {
-		wanted = append(wanted, a.String())
-	}
+	wanted := append(r.dnsNames(), words.Strings(r.addresses())...)
 	lacks, more = compare(sortedSet(names), sortedSet(wanted))
 	why = appendReason(why, "it lacks the name ", lacks)
 	why = appendReason(why, "it has the extra name ", more)

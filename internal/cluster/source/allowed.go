@@ -80,11 +80,7 @@ type owners struct {
 func newOwners(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
 	o := owners{configured: map[netip.Addr][]string{}, claimed: map[netip.Addr][]string{},
 		shared: parse(c.Endpoint.Address, c.Registry.Address)}
-	for _, text := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
-		if p, err := netip.ParsePrefix(text); err == nil {
-			o.ranges = append(o.ranges, p)
-		}
-	}
+	o.ranges = cluster.Prefixes(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges))
 	for _, h := range c.Hosts {
 		for _, a := range append(parse(h.InternalAddresses...), parse(h.Address)...) {
 			o.configured[a] = append(o.configured[a], h.Name)

@@ -42,10 +42,7 @@ func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []
 	}) {
 		return wanted
 	}
-	names := []string{host}
-	for _, h := range planes {
-		names = append(names, h.Name)
-	}
+	names := append([]string{host}, cluster.Names(planes)...)
 	for _, name := range names {
 		if has := accepted(hosts[name]); len(has) > 0 && slices.Contains(wanted, has[0]) {
 			others := slices.DeleteFunc(wanted, func(i string) bool { return i == has[0] })

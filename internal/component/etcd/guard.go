@@ -160,10 +160,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 // candidateHosts returns all hosts that may have a member: the etcd hosts in the order of the cluster file, followed by
 // all other reachable hosts sorted by name, because members may be moving off those.
 func (g guard) candidateHosts() []string {
-	var list []string
-	for _, h := range g.members {
-		list = append(list, h.Name)
-	}
+	list := cluster.Names(g.members)
 	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
 		if !g.etcd.HasHost(name) {
 			list = append(list, name)
@@ -297,10 +294,7 @@ func (g guard) checkForeignManifests() []plan.Finding {
 
 // checkInterruptedBootstrap ensures that an interrupted bootstrap resumes with the members that it started with.
 func (g guard) checkInterruptedBootstrap() []plan.Finding {
-	var now []string
-	for _, h := range g.members {
-		now = append(now, h.Name)
-	}
+	now := cluster.Names(g.members)
 	slices.Sort(now)
 	first := g.initial()
 	if len(first) == 0 || slices.Equal(first, now) {

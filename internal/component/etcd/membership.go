@@ -273,10 +273,7 @@ func orUnnamed(name string) string {
 // nameOf returns the current or former host of a member, either in the cluster file or removed from it. It returns ""
 // if the host is unknown.
 func (m *membership) nameOf(is facts.EtcdMember) string {
-	known := slices.Clone(m.Left)
-	for _, h := range m.Cluster.Hosts {
-		known = append(known, h.Name)
-	}
+	known := append(slices.Clone(m.Left), cluster.Names(m.Cluster.Hosts)...)
 	if slices.Contains(known, is.Name) {
 		return is.Name
 	}

@@ -88,7 +88,7 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 			"families of the hosts"
 	}
 	return []plan.Finding{{Blocks: true, Remedy: remedy, Message: fmt.Sprintf(
-		"the host has no usable %s address, which network.podRanges requires; it has %s", missing, join(f.Addresses))}}
+		"the host has no usable %s address, which network.podRanges requires; it has %s", missing, f.AddressList())}}
 }
 
 // checkPrivacyAddresses reports an etcd host that connects to its peers from a temporary IPv6 address. etcd rejects a

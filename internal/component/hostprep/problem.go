@@ -135,7 +135,7 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(h.InternalAddresses) == 0 {
 		return []plan.Finding{{Blocks: true, Message: "cannot determine the host's internal address",
-			Remedy: "Set internalAddresses in the cluster file; the host has " + join(f.Addresses) +
+			Remedy: "Set internalAddresses in the cluster file; the host has " + f.AddressList() +
 				". Addresses of the API or of other hosts, and " +
 				"addresses in the Pod or Service CIDRs, are never chosen automatically"}}
 	}
@@ -147,22 +147,11 @@ func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 		}
 		list = append(list, plan.Finding{Blocks: true,
 			Message: fmt.Sprintf("the internal address %s is not assigned to the host, which has %s", a,
-				join(f.Addresses)),
+				f.AddressList()),
 			Remedy: "Set internalAddresses in the cluster file to the host's own addresses, not those of a router or " +
 				"NAT gateway"})
 	}
 	return list
-}
-
-func join(list []netip.Addr) string {
-	if len(list) == 0 {
-		return "none"
-	}
-	var s []string
-	for _, a := range list {
-		s = append(s, a.String())
-	}
-	return strings.Join(s, ", ")
 }
 
 // checkUnchangedSettings reports the settings that are left unchanged, because the cluster file says so or the host

@@ -54,13 +54,7 @@ func tables(c *cluster.Cluster) []string { return []string{family(c) + " " + tab
 
 // addressOf returns the address that a host uses for VRRP: its internal address in the IP family of the virtual IP.
 func addressOf(c *cluster.Cluster, h v1alpha1.Host) netip.Addr {
-	floating := virtualIP(c)
-	for _, s := range h.InternalAddresses {
-		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is4() == floating.Is4() {
-			return a.Unmap()
-		}
-	}
-	return netip.Addr{}
+	return cluster.AddressInFamily(h.InternalAddresses, virtualIP(c))
 }
 
 // virtualIP returns the virtual IP. The cluster file has been validated, so parsing cannot fail.

@@ -58,7 +58,7 @@ func speaksBGP(n v1alpha1.Network) bool {
 }
 
 func families(n v1alpha1.Network) (v4, v6 bool) {
-	for _, p := range prefixes(n.PodRanges) {
+	for _, p := range cluster.Prefixes(n.PodRanges) {
 		v4, v6 = v4 || p.Addr().Is4(), v6 || p.Addr().Is6()
 	}
 	return v4, v6
@@ -71,7 +71,7 @@ func blockSizes(n v1alpha1.Network) map[string]int {
 		return nil
 	}
 	sizes := map[string]int{}
-	for _, p := range prefixes(n.PodRanges) {
+	for _, p := range cluster.Prefixes(n.PodRanges) {
 		if sizes[p.String()] = n.Calico.BlockSize; p.Addr().Is6() {
 			sizes[p.String()] = n.Calico.BlockSizeIPv6
 		}

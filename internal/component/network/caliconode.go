@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -48,7 +49,7 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
 	if n.Plugin != v1alpha1.Calico {
 		var ranges [][]map[string]string
-		for _, p := range prefixes(n.PodRanges) {
+		for _, p := range cluster.Prefixes(n.PodRanges) {
 			subnet := "usePodCidr"
 			if p.Addr().Is6() {
 				subnet += "IPv6"

@@ -57,7 +57,7 @@ func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	}
 	list := []resource.Report{podnetwork.AddressLeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
 	if routesDirectly(c) {
-		list = append(list, podnetwork.FlannelRoutesReport{Ranges: prefixes(c.Network.PodRanges)})
+		list = append(list, podnetwork.FlannelRoutesReport{Ranges: cluster.Prefixes(c.Network.PodRanges)})
 	}
 	return list
 }

@@ -15,7 +15,7 @@ const minIPv6MTU = 1280
 // PodOverhead returns the number of bytes by which the Pod MTU must be smaller than the MTU of a node's interface. A
 // Pod has one MTU for both IP families, so the larger overhead counts.
 func PodOverhead(c *cluster.Cluster) (most int) {
-	for _, p := range prefixes(c.Network.PodRanges) {
+	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
 		most = max(most, Overhead(c, p.Addr()))
 	}
 	return most

@@ -45,7 +45,7 @@ func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 // masqueradeTables returns the nftables tables that masqueradeUnit loads.
 func masqueradeTables(c *cluster.Cluster) []string {
 	var tables []string
-	for _, p := range prefixes(c.Network.PodRanges) {
+	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
 		family, _ := tableOf(p)
 		tables = append(tables, family+" "+masqueradeTable)
 	}
@@ -117,17 +117,6 @@ func tableOf(p netip.Prefix) (family, multicast string) {
 	return "ip6", "ff00::/8"
 }
 
-// prefixes parses CIDRs from the cluster file, which has been validated.
-func prefixes(texts []string) []netip.Prefix {
-	var list []netip.Prefix
-	for _, s := range texts {
-		if p, err := netip.ParsePrefix(s); err == nil {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
 // masqueradeRules returns the nftables rules that masquerade outbound Pod traffic. Traffic between Pods, and to
 // networks that have routes to the Pods, keeps its source address.
 func masqueradeRules(c *cluster.Cluster) string {
@@ -136,7 +125,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 	line(
 		"# Kubewright wrote this, and writes it again when it is changed here: it follows the network of the cluster " +
 			"file.")
-	for _, pods := range prefixes(c.Network.PodRanges) {
+	for _, pods := range cluster.Prefixes(c.Network.PodRanges) {
 		family, multicast := tableOf(pods)
 		line("table %s %s", family, masqueradeTable)
 		line("delete table %s %s", family, masqueradeTable)
@@ -146,7 +135,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 		line("        %s saddr != %s return", family, pods)
 		line("        %s daddr %s return", family, pods)
 		line("        %s daddr %s return", family, multicast)
-		for _, p := range prefixes(c.Network.Routed.Unmasqueraded) {
+		for _, p := range cluster.Prefixes(c.Network.Routed.Unmasqueraded) {
 			if p.Addr().Is4() == pods.Addr().Is4() {
 				line("        %s daddr %s return", family, p)
 			}

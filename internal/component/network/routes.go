@@ -10,6 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
@@ -35,7 +36,7 @@ func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
 				without = append(without, fmt.Sprintf("%s has the invalid Pod CIDR %q", n.Name, text))
 				continue
 			}
-			via := addressFor(to, n.Addresses)
+			via := cluster.AddressInFamily(n.Addresses, to.Addr())
 			if !via.IsValid() {
 				without = append(without, fmt.Sprintf("%s has no address in the IP family of its Pod CIDR %s", n.Name,
 					to))
@@ -48,16 +49,6 @@ func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
 		return cmp.Or(a.To.Addr().Compare(b.To.Addr()), a.To.Bits()-b.To.Bits())
 	})
 	return routes, without
-}
-
-// addressFor returns the first address in the IP family of to, or the zero Addr if there is none.
-func addressFor(to netip.Prefix, addresses []string) netip.Addr {
-	for _, s := range addresses {
-		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is4() == to.Addr().Is4() {
-			return a.Unmap()
-		}
-	}
-	return netip.Addr{}
 }
 
 // RouteFormats returns the functions that print routes, by format name.

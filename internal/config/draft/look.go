@@ -135,7 +135,7 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 			cmp.Or(f.OS.Name, "Unknown distribution"), f.Kernel, f.Arch, words.Count(f.CPUs, "CPU"),
 			units.BytesSize(float64(f.Memory))))
 		given, err := netip.ParseAddr(h.Address)
-		switch has := addresses(f.Addresses); {
+		switch has := f.AddressList(); {
 		case err == nil && !slices.Contains(f.Addresses, given.Unmap()) && inside == "":
 			list = append(list,
 				fmt.Sprintf(
@@ -162,17 +162,6 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 		list[i] = oneLine(list[i])
 	}
 	return list
-}
-
-func addresses(list []netip.Addr) string {
-	if len(list) == 0 {
-		return "none"
-	}
-	var texts []string
-	for _, a := range list {
-		texts = append(texts, a.String())
-	}
-	return strings.Join(texts, ", ")
 }
 
 // Warning returns a sentence that explains why the host cannot be added to a cluster, or "" if no reason is known.

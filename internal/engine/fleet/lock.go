@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // LockMajority takes the locks of a majority of the given hosts, and then those of all other reachable hosts.
@@ -174,12 +175,8 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 			f.Event(event.Event{Kind: event.LockWaiting, Host: m.host.Name,
 				Message: fmt.Sprintf("an earlier run's agent (run %s) is still finishing its work", busy.Run)})
 		}
-		timer := time.NewTimer(time.Second)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
+		if err := resource.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

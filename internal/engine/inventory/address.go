@@ -108,11 +108,7 @@ type addressOwners struct {
 func newAddressOwners(c *cluster.Cluster, hosts map[string]facts.Host,
 	known map[string]facts.InventoryHost) addressOwners {
 	o := addressOwners{cluster: c, sans: cluster.SANsOf(c), unreachable: map[string]bool{}}
-	for _, s := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
-		if p, err := netip.ParsePrefix(s); err == nil {
-			o.ranges = append(o.ranges, p)
-		}
-	}
+	o.ranges = cluster.Prefixes(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges))
 	for _, h := range c.Hosts {
 		if _, answered := hosts[h.Name]; !answered {
 			for _, a := range known[h.Name].InternalAddresses {

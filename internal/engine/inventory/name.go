@@ -40,11 +40,7 @@ func FindForeign(c *cluster.Cluster, hosts map[string]facts.Host, names []string
 
 // FindForeignCore is like FindForeign, for the control-plane and etcd hosts.
 func FindForeignCore(c *cluster.Cluster, hosts map[string]facts.Host) Foreign {
-	var names []string
-	for _, h := range c.CoreHosts() {
-		names = append(names, h.Name)
-	}
-	return FindForeign(c, hosts, names)
+	return FindForeign(c, hosts, cluster.Names(c.CoreHosts()))
 }
 
 func (f Foreign) String() string {

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // LockHost is a host that can be locked. It is implemented by agent.Client.
@@ -88,11 +89,7 @@ func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting fun
 			said = s
 			waiting(busy)
 		}
-		timer := time.NewTimer(lockPause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if err := resource.Sleep(ctx, lockPause); err != nil {
 			return fmt.Errorf("%w: %w", busy, context.Cause(ctx))
 		}
 	}

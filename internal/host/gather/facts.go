@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -19,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
@@ -113,13 +111,7 @@ func (g *gatherer) recordError(err error) {
 }
 
 // text returns a file's content with surrounding white space trimmed, or "" if the file does not exist.
-func (g *gatherer) text(path string) string {
-	b, err := owned.ReadFile(g.env.Files, path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		g.recordError(fmt.Errorf("reading %s: %w", path, err))
-	}
-	return strings.TrimSpace(string(b))
-}
+func (g *gatherer) text(path string) string { return strings.TrimSpace(string(g.content(path))) }
 
 func (g *gatherer) exists(path string) bool {
 	_, err := g.env.Files.Stat(path)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
@@ -101,7 +102,7 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 		}
 	}()
 	hash := sha256.New()
-	if _, err := io.Copy(io.MultiWriter(to, hash), contextReader{ctx, from}); err != nil {
+	if _, err := io.Copy(io.MultiWriter(to, hash), resource.Interruptible(ctx, from)); err != nil {
 		return "", err
 	}
 	digest = hex.EncodeToString(hash.Sum(nil))
@@ -110,17 +111,4 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 		return "", err
 	}
 	return digest, nil
-}
-
-// contextReader is a reader that fails once its context is done.
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (r contextReader) Read(b []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return r.r.Read(b)
 }

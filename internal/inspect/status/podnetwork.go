@@ -193,12 +193,8 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 			told = true
 			tell("", v.probes.why)
 		}
-		timer := time.NewTimer(settleRetry)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
+		if err := resource.Sleep(ctx, settleRetry); err != nil {
+			return err
 		}
 	}
 }

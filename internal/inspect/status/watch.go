@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Watch collects the status repeatedly over the same connections, pausing for the given interval. It calls the begin
@@ -34,12 +35,8 @@ func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin fu
 		if err := s.Fleet().Retry(trying, &tries); err != nil {
 			return err
 		}
-		timer := time.NewTimer(every)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
+		if err := resource.Sleep(ctx, every); err != nil {
+			return err
 		}
 		if err := s.Fleet().RefreshFacts(ctx); err != nil {
 			return err

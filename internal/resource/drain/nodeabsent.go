@@ -215,12 +215,8 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 		return err
 	}
 	env.ReportProgress(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))
-	timer := time.NewTimer(duration / 2)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := resource.Sleep(ctx, duration/2); err != nil {
+		return err
 	}
 	if now, _, err := n.leaseRenewal(ctx, c); err != nil || now == first {
 		return err

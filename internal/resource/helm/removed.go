@@ -172,11 +172,7 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 		warning += "; this deletes " + lost
 	}
 	if len(left) > 0 {
-		var names []string
-		for _, ref := range left {
-			names = append(names, ref.String())
-		}
-		warning += "; this leaves " + words.Join(names, maxLosses)
+		warning += "; this leaves " + words.Join(words.Strings(left), maxLosses)
 		if release.stored.hasDeleteHooks() {
 			warning += " (volumes are set to Retain, because the release's hooks may delete claims)"
 		}

@@ -191,9 +191,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 		}
 	}
 	if len(names) == 0 {
-		for _, o := range stale {
-			names = append(names, o.String())
-		}
+		names = words.Strings(stale)
 		reasons = []string{"The API server accepted all updates, but etcd does not store these objects with the " +
 			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
 			"left in an etcd that no longer serves them expire by themselves"}

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -82,9 +83,5 @@ func requestedSANs(u *unstructured.Unstructured) []string {
 	if err != nil {
 		return nil
 	}
-	sans := request.DNSNames
-	for _, a := range request.IPAddresses {
-		sans = append(sans, a.String())
-	}
-	return sans
+	return append(request.DNSNames, words.Strings(request.IPAddresses)...)
 }

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // SharedAddress is an IP address that several Pods use.
@@ -70,7 +71,7 @@ func confirmShared(ctx context.Context, c *kube.Client, suspected []SharedAddres
 	if len(suspected) == 0 {
 		return nil, nil
 	}
-	if err := pause(ctx, statusLag); err != nil {
+	if err := resource.Sleep(ctx, statusLag); err != nil {
 		return nil, err
 	}
 	suspects := map[PodOnNode]bool{}

@@ -112,7 +112,7 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 			l.Rejection = rejection
 			return l, nil
 		}
-		if err := pause(ctx, leasePoll); err != nil {
+		if err := resource.Sleep(ctx, leasePoll); err != nil {
 			return l, err
 		}
 	}

@@ -38,18 +38,6 @@ func query[T any](ctx context.Context, env *resource.Env, api kubeapi.API, limit
 	return nil, errors.New(kube.OneLine(err.Error()))
 }
 
-// pause waits for d, or until ctx is done.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 func coreRef(kind, namespace, name string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: kind, Namespace: namespace, Name: name}
 }

@@ -94,11 +94,7 @@ type Claims []Claim
 
 // String names the claims and their volumes, to follow "this deletes " in a warning. It returns "" if there are none.
 func (all Claims) String() string {
-	var names []string
-	for _, c := range all {
-		names = append(names, c.String())
-	}
-	return words.Join(names, maxListed)
+	return words.Join(words.Strings(all), maxListed)
 }
 
 // Remedy returns the commands that attach or delete each volume, on lines of their own. It returns "" if there are

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // maxFull is the maximum number of hosts that get a detailed row in the timeline chart. Other hosts get a thin line.
@@ -17,7 +18,7 @@ const maxFull = 24
 // last.
 func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 	hosts := slices.SortedStableFunc(slices.Values(t.Hosts), func(a, b *run.HostTimeline) int {
-		return compareNames(a.Name, b.Name)
+		return ui.CompareNames(a.Name, b.Name)
 	})
 	if len(hosts) <= maxFull {
 		return hosts, nil

@@ -197,7 +197,7 @@ func failures(r run.Report) []failure {
 	}
 	var all []failure
 	for _, a := range order {
-		slices.SortFunc(hosts[a], compareNames)
+		slices.SortFunc(hosts[a], ui.CompareNames)
 		where := words.Join(hosts[a], maxNames)
 		if a.step != "" {
 			where += ": " + plan.DisplayName(a.step)

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 var update = flag.Bool("update", false, "regenerate the golden files")
@@ -303,7 +304,7 @@ func TestFold(t *testing.T) {
 	for _, h := range full {
 		names = append(names, h.Name)
 	}
-	if !slices.IsSortedFunc(names, compareNames) {
+	if !slices.IsSortedFunc(names, ui.CompareNames) {
 		t.Errorf("the full rows are not sorted: %q", names)
 	}
 	path := map[string]bool{}
@@ -430,7 +431,7 @@ func TestNames(t *testing.T) {
 	sorted := []string{"", "a", "a1", "a01b", "a2", "a10", "a10b", "b"}
 	for i := range sorted {
 		for j := range sorted {
-			if got, want := compareNames(sorted[i], sorted[j]), i-j; (got < 0) != (want < 0) ||
+			if got, want := ui.CompareNames(sorted[i], sorted[j]), i-j; (got < 0) != (want < 0) ||
 				(got > 0) != (want > 0) {
 				t.Errorf("%q and %q: %d", sorted[i], sorted[j], got)
 			}

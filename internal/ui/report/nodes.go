@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -41,15 +42,8 @@ func Nodes(out io.Writer, nodes []kubenode.NodeFound) error {
 		if len(n.Addresses) > 0 {
 			address = n.Addresses[0]
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, orDash(strings.Join(n.Roles, ",")), yesOrNo(n.Ready),
-			yesOrNo(n.Cordoned), orDash(n.Kubelet), orDash(address))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, orDash(strings.Join(n.Roles, ",")), resource.YesNo(n.Ready),
+			resource.YesNo(n.Cordoned), orDash(n.Kubelet), orDash(address))
 	}
 	return t.Flush()
-}
-
-func yesOrNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
 }

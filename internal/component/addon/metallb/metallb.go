@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
@@ -31,10 +32,7 @@ func content(in component.Context) addons.Content {
 	c := in.Cluster
 	controller, _ := in.Bundle.Image("controller")
 	speaker, _ := in.Bundle.Image("speaker")
-	var addresses []string
-	for _, r := range c.Addons.LoadBalancer.Pool() {
-		addresses = append(addresses, r.String())
-	}
+	addresses := words.Strings(c.Addons.LoadBalancer.Pool())
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(c, in.API),
 		SecretKey: "secretkey", SecretReader: "speaker",
 		// An installation in any namespace has this object, and would compete for the same Services.
