@@ -19,8 +19,7 @@ func APIServerReady(c *cluster.Cluster, h v1alpha1.Host) resource.Probe {
 }
 
 // UnhealthyPodAdvice is the advice for an etcd member or a control plane component that runs but is not healthy.
-const UnhealthyPodAdvice = "Check the services that it depends on (etcd, other members, the network); " +
-	resource.SeePlan
+const UnhealthyPodAdvice = "Check the services that it depends on (etcd, other members, the network)"
 
 // APIServerOutage describes a stop of the API server on a host. If the cluster has other API servers, the stop is
 // allowed only while one of them is ready.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -180,12 +181,12 @@ func (l Loop) observeApplication(ctx context.Context, all heldBack, steps []plan
 
 // unobserved returns the difference of a step whose observation failed as a whole.
 func unobserved(s plan.Step, err error) plan.Difference {
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	for _, r := range s.Resources {
 		o.Resources[r.ID().String()] = resource.Observed{State: resource.Unknown, Reason: fmt.Sprint(err)}
 	}
 	if len(s.Resources) == 0 {
-		o.Unhealthy[s.Ensures[0].ID().String()] = fmt.Sprint(err)
+		o.Unhealthy[s.Ensures[0].ID().String()] = condition.New(condition.NotChecked, s.Name, fmt.Sprint(err))
 	}
 	return new(plan.Comparison).Compare([]plan.Step{s}, o)
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -35,6 +36,8 @@ const userTimeout = 20 * time.Second
 
 // neverReady is the probe of an application that does not start.
 type neverReady struct{ resource.Probe }
+
+func (neverReady) Escalation(condition.Condition) resource.Escalation { return resource.Escalation{} }
 
 func (neverReady) ID() resource.ID { return resource.ID{Kind: "ready", Name: "never"} }
 
@@ -175,8 +178,8 @@ func (h stagedHost) Remove(_ context.Context, ids []resource.ID, _ func(agent.Pr
 	return nil
 }
 
-func (stagedHost) Check(context.Context, []resource.Probe) (map[string]string, error) {
-	return map[string]string{neverReady{}.ID().String(): "crash-looping"}, nil
+func (stagedHost) Check(context.Context, []resource.Probe) (condition.Set, error) {
+	return condition.Set{neverReady{}.ID().String(): {Message: "crash-looping"}}, nil
 }
 
 // observing returns a function for stagedCluster.observe that concerns one step.

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -22,13 +23,13 @@ func (w *clusterModel) hangs(host, service string) bool {
 }
 
 // reason returns why a probe fails. An API server whose etcd member hangs responds too late, although it does not hang.
-func (w *clusterModel) reason(host string, p resource.Probe) string {
+func (w *clusterModel) reason(host string, p resource.Probe) condition.Condition {
 	name := p.ID().Name
 	_, http := p.(systemd.HTTPAnswers)
 	if http && (w.hangs(host, name) || name == apiServer && w.hangs(host, facts.MainEtcd)) {
-		return name + " did not respond within 3s"
+		return condition.Condition{Reason: condition.NoResponse, Message: name + " did not respond within 3s"}
 	}
-	return "unhealthy"
+	return condition.Condition{Reason: condition.NotReady, Message: "unhealthy"}
 }
 
 // restartHung simulates the escalation for a static Pod, and enforces that it runs on one host at a time.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
@@ -36,7 +37,7 @@ type modelHost struct {
 
 func (modelHost) Finish() {}
 
-func (h modelHost) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
+func (h modelHost) Check(_ context.Context, probes []resource.Probe) (condition.Set, error) {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
 	if h.w.killed() {

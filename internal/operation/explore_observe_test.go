@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -25,7 +26,7 @@ import (
 
 // observe returns what the agent of a host would report for its steps.
 func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observation {
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	wanted := map[resource.ID]bool{}
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -214,8 +215,8 @@ func (w *clusterModel) etcdCluster(name string) cluster.EtcdCluster {
 }
 
 // unhealthy returns the probes that fail on a host.
-func (w *clusterModel) unhealthy(host string, probes []resource.Probe) map[string]string {
-	failing := map[string]string{}
+func (w *clusterModel) unhealthy(host string, probes []resource.Probe) condition.Set {
+	failing := condition.Set{}
 	for _, p := range probes {
 		if !w.passes(host, p) {
 			failing[p.ID().String()] = w.reason(host, p)

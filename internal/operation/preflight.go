@@ -111,7 +111,7 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 			return // the host's own steps report the error
 		}
 		found, err := client.Check(limited, []resource.Probe{probe})
-		why := found[probe.ID().String()]
+		why := found[probe.ID().String()].Message
 		if found == nil && err != nil {
 			why = err.Error()
 		}

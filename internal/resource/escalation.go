@@ -1,17 +1,8 @@
 package resource
 
 import (
-	"strings"
 	"time"
 )
-
-// Remediable is a probe that knows what to do when waiting does not help. Every kind of probe implements it.
-type Remediable interface {
-	// Escalation returns the response to a failure. The argument is the reason that Check reported, or "" if the probe
-	// has not failed yet. It runs on the workstation and has no side effects, so fields that only it reads are tagged
-	// `json:"-"`.
-	Escalation(why string) Escalation
-}
 
 // Escalation is the response to a failing probe. Plans show it, apply runs it, and status derives its remedy from it.
 // It takes one of three forms:
@@ -38,18 +29,15 @@ type Escalation struct {
 	// Advice tells the user what to do, in a sentence without a final period. It never suggests apply. If Action is
 	// set too, Advice only says where to find details, and starts in lower case or with a quoted command.
 	Advice string
-}
-
-// EscalationOf returns the response to a probe that fails for the given reason.
-func EscalationOf(p Probe, why string) Escalation {
-	if r, ok := p.(Remediable); ok {
-		return r.Escalation(why)
-	}
-	return Escalation{}
+	// SeePlan marks advice for a failure whose cause may be a file that apply would restore.
+	SeePlan bool
 }
 
 // Remedy returns what a user should do about the failure.
 func (e Escalation) Remedy() string {
+	if e.SeePlan {
+		e.Advice += `; "kubewright plan" shows whether anything differs from the cluster file`
+	}
 	if e.Action == "" {
 		return e.Advice
 	}
@@ -58,12 +46,4 @@ func (e Escalation) Remedy() string {
 		remedy += "; " + e.Advice
 	}
 	return remedy
-}
-
-// SeePlan ends the advice for a failure whose cause is unknown. The cause may be a file that apply would restore.
-const SeePlan = `"kubewright plan" shows whether anything differs from the cluster file`
-
-// AdviceAfterPlan returns the advice without SeePlan, for a user who has just seen the plan.
-func (e Escalation) AdviceAfterPlan() string {
-	return strings.TrimSuffix(strings.TrimSuffix(e.Advice, "; "+SeePlan), ", and "+SeePlan)
 }

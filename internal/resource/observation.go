@@ -1,5 +1,9 @@
 package resource
 
+import (
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+)
+
 // Observation is the state that an agent observed on its host. It includes only resources that differ from the desired
 // state or have something to report.
 type Observation struct {
@@ -11,5 +15,5 @@ type Observation struct {
 	// Running lists the orphaned resources whose removal stops a running service: units, Pods and manifests.
 	Running []ID `json:"running,omitempty"`
 	// Unhealthy holds the reason for each failing probe, by resource.ID.String.
-	Unhealthy map[string]string `json:"unwell,omitempty"`
+	Unhealthy condition.Set `json:"unwell,omitempty"`
 }

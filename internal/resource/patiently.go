@@ -51,6 +51,18 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 	}
 }
 
+// Await polls the probes in order until all pass. Its results are those of Poll.
+func Await(ctx context.Context, env *Env, every, limit time.Duration, probes ...Probe) (why string, err error) {
+	return Poll(ctx, env, every, limit, func(ctx context.Context) (string, error) {
+		for _, p := range probes {
+			if c, err := p.Check(ctx, env); c.Failed() || err != nil {
+				return c.Message, err
+			}
+		}
+		return "", nil
+	})
+}
+
 // AnswerTime is the timeout for a single query. A healthy service responds in a fraction of it.
 const AnswerTime = 5 * time.Second
 

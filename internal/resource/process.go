@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // Process is a process on the host, identified by its ID. Its methods read /proc. They report nothing about a process
@@ -20,8 +22,10 @@ func (p Process) Suspended(env *Env) bool {
 	return strings.HasPrefix(string(stat)[strings.LastIndex(string(stat), ")")+1:], " T ")
 }
 
-// SuspendedReason is part of a probe's reason if the process that it checks is suspended.
-const SuspendedReason = "is suspended (SIGSTOP or a frozen cgroup)"
+// Suspension returns the condition of a service or container whose process is suspended.
+func Suspension(subject string) condition.Condition {
+	return condition.New(condition.Suspended, subject, subject+" is suspended (SIGSTOP or a frozen cgroup)")
+}
 
 // ContainerProcess returns the process with the lowest ID in a running container. The result found is false if the
 // container has no process. All runtimes put the container's ID into the name of its cgroup.

@@ -9,6 +9,8 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // ID identifies a resource. It is unique on a host.
@@ -174,9 +176,12 @@ func (e TransientError) Unwrap() error { return e.Err }
 type Probe interface {
 	// ID identifies the check: {"answers", "containerd"}.
 	ID() ID
-	// Check returns the reason why the subject is not healthy yet, or "" if it is healthy. An error means that waiting
-	// will not help.
-	Check(ctx context.Context, env *Env) (why string, err error)
+	// Check returns the fault that keeps the subject from being healthy, or the zero condition. An error means that
+	// waiting will not help; a condition that accompanies it classifies the error.
+	Check(ctx context.Context, env *Env) (condition.Condition, error)
+	// Escalation returns the response to a condition that Check reported, which is zero if the probe has not failed
+	// yet. It runs on the workstation and has no side effects, so fields that only it reads are tagged `json:"-"`.
+	Escalation(condition.Condition) Escalation
 }
 
 // Follower is a probe that cannot succeed until a certain resource is in its desired state. While that resource has

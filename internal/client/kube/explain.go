@@ -32,6 +32,14 @@ const (
 // anything that it cannot read within 2 seconds. The result is one line, without counts or times that would change
 // between polls. The argument why may be empty.
 func (c *Client) Explain(ctx context.Context, why string, now time.Time, objects ...Ref) string {
+	return c.Quotes(ctx, now, objects...).AppendTo(why)
+}
+
+// Quotes holds what Kubernetes reports about some objects.
+type Quotes []quote
+
+// Quotes reads the reports that Explain appends.
+func (c *Client) Quotes(ctx context.Context, now time.Time, objects ...Ref) Quotes {
 	ctx, cancel := context.WithTimeout(ctx, explainTime)
 	defer cancel()
 	subjects := c.withOwners(ctx, objects)
@@ -47,7 +55,12 @@ func (c *Client) Explain(ctx context.Context, why string, now time.Time, objects
 		}
 		quotes = slices.Concat(quotes, s.statusQuotes(), s.eventQuotes(events[namespace], now))
 	}
-	return appendQuotes(why, quotes)
+	return quotes
+}
+
+// Has reports whether a condition or an event has the given reason, such as "FailedCreate".
+func (quotes Quotes) Has(reason string) bool {
+	return slices.ContainsFunc(quotes, func(q quote) bool { return q.reason == reason })
 }
 
 // subject holds the fields of any object that Explain reads.
@@ -92,7 +105,7 @@ func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
 // quote is a condition or an event of an object.
 type quote struct {
 	of Ref
-	// reason introduces the message: "FailedCreate:".
+	// reason is that of the condition or event: "FailedCreate".
 	reason, message string
 }
 
@@ -100,12 +113,12 @@ type quote struct {
 func (s *subject) statusQuotes() []quote {
 	var quotes []quote
 	if names := s.Metadata.Finalizers; s.Metadata.DeletionTimestamp != nil && len(names) > 0 {
-		quotes = append(quotes, quote{s.ref, "its deletion waits for",
+		quotes = append(quotes, quote{s.ref, "", "its deletion waits for " +
 			words.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")})
 	}
 	for _, c := range s.Status.Conditions {
 		if isAbnormal(s.ref.Kind, c) {
-			quotes = append(quotes, quote{s.ref, c.Reason + ":", c.Message})
+			quotes = append(quotes, quote{s.ref, c.Reason, c.Message})
 		}
 	}
 	return quotes
@@ -139,7 +152,7 @@ func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 	slices.SortStableFunc(recent, func(a, b *corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })
 	var quotes []quote
 	for _, e := range recent {
-		q := quote{s.ref, e.Reason + ":", strings.TrimPrefix(e.Message, "(combined from similar events): ")}
+		q := quote{s.ref, e.Reason, strings.TrimPrefix(e.Message, "(combined from similar events): ")}
 		if !slices.ContainsFunc(quotes, func(newer quote) bool { return newer.reason == q.reason }) {
 			quotes = append(quotes, q)
 		}
@@ -169,8 +182,8 @@ func lastSeen(e *corev1.Event) time.Time {
 	return slices.MaxFunc(times, time.Time.Compare)
 }
 
-// appendQuotes appends the quotes whose messages are new.
-func appendQuotes(why string, quotes []quote) string {
+// AppendTo appends the quotes whose messages are new.
+func (quotes Quotes) AppendTo(why string) string {
 	added := 0
 	for _, q := range quotes {
 		// Without this prefix of controllers, the message is the one that a dry run returns.
@@ -181,7 +194,10 @@ func appendQuotes(why string, quotes []quote) string {
 		if why != "" {
 			why += "; "
 		}
-		why += OneLine(q.of.String()+": "+q.reason) + " " + message
+		if q.reason != "" {
+			message = OneLine(q.reason) + ": " + message
+		}
+		why += OneLine(q.of.String()) + ": " + message
 		added++
 	}
 	return why

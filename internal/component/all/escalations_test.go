@@ -1,22 +1,69 @@
 package all_test
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// reasonsOf returns typical reasons for a probe to fail.
-func reasonsOf(p resource.Probe) []string {
-	name := p.ID().Name
-	return []string{"an unknown reason", name + " did not respond within 3s", name + " " + resource.SuspendedReason,
-		name + " is failed", name + " is activating", "container " + name + " of " + name + " exited"}
+// typicalFailures returns the reasons that escalations tell apart, and one that none knows.
+func typicalFailures() (list []condition.Condition) {
+	for _, reason := range []condition.Reason{"Unheard", condition.NoResponse, condition.Suspended, condition.Inactive,
+		condition.Crashed, condition.WrongFlag, condition.NoContainers, condition.CorruptStore, condition.PodsRejected,
+		condition.PodCreationFailed} {
+		list = append(list, condition.New(reason, "", string(reason)))
+	}
+	return list
+}
+
+// The real probes of etcd and the API server query a server that hangs, and one that reports a dependency's timeout.
+func TestOnlyASilentServerIsRestarted(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/hangs" {
+			<-r.Context().Done()
+		}
+		http.Error(w, "[-]etcd failed: etcd did not respond within 2s", http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(server.Close)
+	probes := map[string]systemd.HTTPAnswers{}
+	for _, topology := range alltest.Topologies(t) {
+		steps, _ := all.Standard(clustertest.Everything())(topology.Input(t))
+		for _, s := range steps {
+			for _, p := range s.Ensures {
+				if p, ok := p.(systemd.HTTPAnswers); ok {
+					probes[p.Name] = p
+				}
+			}
+		}
+	}
+	for _, name := range []string{"etcd", "kube-apiserver"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for path, want := range map[string]bool{"/hangs": true, "/fails": false} {
+				p := probes[name]
+				p.URL, p.CA = server.URL+path, ""
+				failure, err := p.Check(t.Context(), &resource.Env{})
+				if err != nil || !failure.Failed() {
+					t.Fatalf("%s: the probe reports %q, %v; want a failure", path, failure, err)
+				}
+				fix, _ := p.Escalation(failure).Fix.(staticpod.HungPodRestarted)
+				if got := fix.Name == name; got != want {
+					t.Errorf("%q leads to a restart: %t, want %t", failure, got, want)
+				}
+			}
+		})
+	}
 }
 
 // Every probe of the steps and of status has an action that apply can perform, or advice that does not suggest apply.
@@ -39,8 +86,8 @@ func TestEveryProbeHasAnEscalation(t *testing.T) {
 			ofStatus = append(ofStatus, probes...)
 		}
 		for _, p := range slices.Concat(ofSteps, ofStatus) {
-			for _, why := range reasonsOf(p) {
-				if problem := checkEscalation(resource.EscalationOf(p, why)); problem != "" && !reported[p.ID()] {
+			for _, why := range typicalFailures() {
+				if problem := checkEscalation(p.Escalation(why)); problem != "" && !reported[p.ID()] {
 					reported[p.ID()] = true
 					t.Errorf("%s: when %s reports %q, %s", name, p.ID(), why, problem)
 				}

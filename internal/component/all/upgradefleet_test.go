@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
@@ -368,7 +369,7 @@ func (f *upgradeFleet) undisturbed(s plan.Step) {
 	}
 }
 
-func (h *upgradedHost) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
+func (h *upgradedHost) Check(_ context.Context, probes []resource.Probe) (condition.Set, error) {
 	h.f.mu.Lock()
 	defer h.f.mu.Unlock()
 	if h.f.dead[h.name] {
@@ -376,7 +377,7 @@ func (h *upgradedHost) Check(_ context.Context, probes []resource.Probe) (map[st
 	}
 	for _, p := range probes {
 		if strings.Contains(p.ID().Name, "kube-apiserver") && h.f.sick && h.name == "cp1" && h.f.serves["cp1"] != "" {
-			return map[string]string{p.ID().String(): "it does not answer"}, nil
+			return condition.Set{p.ID().String(): {Message: "it does not answer"}}, nil
 		}
 	}
 	return nil, nil

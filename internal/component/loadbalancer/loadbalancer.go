@@ -132,4 +132,4 @@ func apiProbe(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
 // backendAdvice is the advice for a running load balancer through which no API server responds. HAProxy has a watchdog
 // that ends it if it hangs, and the check of its unit detects a suspended process, so a restart would not help.
 const backendAdvice = "Check that an API server is ready and that no firewall blocks its port; \"journalctl -u " +
-	"kubewright-endpoint\" on the host shows which API servers the load balancer reaches, and " + resource.SeePlan
+	"kubewright-endpoint\" on the host shows which API servers the load balancer reaches"

@@ -111,6 +111,6 @@ func (d daemon) syncProbe(serves bool) systemd.Answers {
 	if serves {
 		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}, Recovery: recovery}
 	}
-	recovery.Advice = "Check that the host can reach its time servers on UDP port 123; " + resource.SeePlan
+	recovery.Advice = "Check that the host can reach its time servers on UDP port 123"
 	return systemd.Answers{Name: "clock", Command: []string{d.client, "-n", "waitsync", "1", "2"}, Recovery: recovery}
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -414,7 +415,7 @@ func encodeProbes(probes []resource.Probe) ([]resource.Encoded, error) {
 
 // Check runs probes, and returns the reason for each failing one by resource.ID.String. It also returns an error if a
 // probe failed in a way that waiting cannot fix.
-func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string]string, error) {
+func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.Set, error) {
 	encoded, err := encodeProbes(probes)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -41,14 +42,14 @@ func (s *StepChange) escalations() []Escalation {
 	var list []Escalation
 	for _, p := range s.Probes() {
 		why := s.failure(p)
-		x := resource.EscalationOf(p, why)
+		x := p.Escalation(why)
 		e := Escalation{Probe: p.ID()}
 		switch {
-		case x.Action == "" && x.Advice != "" && why != "" && len(s.Changes) == 0:
-			e.Advice = x.AdviceAfterPlan()
+		case x.Action == "" && x.Advice != "" && why.Failed() && len(s.Changes) == 0:
+			e.Advice = x.Advice
 		case x.Fix == nil, x.Action == "":
 			continue
-		case x.Routine && (why != "" || len(s.Changes) > 0), why != "" && !s.starts(x.Restarts):
+		case x.Routine && (why.Failed() || len(s.Changes) > 0), why.Failed() && !s.starts(x.Restarts):
 			e.Action, e.AfterSeconds, e.Disturbs, e.Fix = x.Action, int(x.After.Seconds()), !x.Routine, x.Fix.ID()
 			e.service = x.Restarts
 		default:
@@ -79,14 +80,14 @@ func (s *StepChange) creates(id resource.ID) bool {
 	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Resource == id && r.Action == Create })
 }
 
-// failure returns the reason why a probe failed during planning, or "" if it passed.
-func (s *StepChange) failure(p resource.Probe) string {
+// failure returns the reason why a probe failed during planning, or no fault if it passed.
+func (s *StepChange) failure(p resource.Probe) condition.Condition {
 	for _, r := range s.Unhealthy {
 		if r.Resource == p.ID() {
-			return r.Text
+			return r.failure
 		}
 	}
-	return ""
+	return condition.Condition{}
 }
 
 // starts reports whether the step's changes start or restart the process that a unit or manifest defines.

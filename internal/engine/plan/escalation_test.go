@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -13,7 +14,7 @@ import (
 )
 
 // planWithProbe plans a step with one unit, whose probe fails for the given reason.
-func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan {
+func planWithProbe(t *testing.T, unit resource.Observed, why condition.Reason) *plan.Plan {
 	t.Helper()
 	const name = "kubelet.service"
 	steps := []plan.Step{{StepID: id("m1", "kubelet"),
@@ -21,7 +22,7 @@ func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan 
 		Resources: []resource.Resource{systemd.Unit{Name: name, Active: true, Enabled: true}}}}
 	o := resource.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
 	if why != "" {
-		o.Unhealthy = map[string]string{"unit-active " + name: name + " " + why}
+		o.Unhealthy = condition.Set{"unit-active " + name: condition.New(why, name, "it fails")}
 	}
 	p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
 		Found: compared(steps, map[string]resource.Observation{"m1": o})})
@@ -34,15 +35,16 @@ func planWithProbe(t *testing.T, unit resource.Observed, why string) *plan.Plan 
 func TestPlanShowsEscalations(t *testing.T) {
 	const restart = "if it is still unhealthy after 30s: restart kubelet.service"
 	for name, c := range map[string]struct {
-		unit            resource.Observed
-		why, text, json string
+		unit       resource.Observed
+		why        condition.Reason
+		text, json string
 	}{
-		"it hangs": {runs(), resource.SuspendedReason, restart,
+		"it hangs": {runs(), condition.Suspended, restart,
 			`"action":"restart kubelet.service","afterSeconds":30,"disturbs":true`},
 		"it hangs, and has another change": {present("active", "active", "enabled", "disabled"),
-			resource.SuspendedReason, restart, `"disturbs":true`},
-		"it crashes":         {runs(), "is crash-looping", "Correct the error", `"advice":"Correct the error`},
-		"a change starts it": {present("active", "activating", "enabled", "enabled"), resource.SuspendedReason, "", ""},
+			condition.Suspended, restart, `"disturbs":true`},
+		"it crashes":         {runs(), condition.Crashed, "Correct the error", `"advice":"Correct the error`},
+		"a change starts it": {present("active", "activating", "enabled", "enabled"), condition.Suspended, "", ""},
 	} {
 		p := planWithProbe(t, c.unit, c.why)
 		encoded, err := json.Marshal(p)
@@ -70,7 +72,7 @@ func TestEscalationForAnotherStepsService(t *testing.T) {
 		"running, but disabled": {present("active", "active", "enabled", "disabled"), true},
 	} {
 		o := resource.Observation{Resources: map[string]resource.Observed{unit.ID().String(): c.unit},
-			Unhealthy: map[string]string{probe.ID().String(): "connection refused"}}
+			Unhealthy: condition.Set{probe.ID().String(): {Message: "connection refused"}}}
 		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
 			Found: compared(steps, map[string]resource.Observation{"m1": o})})
 		if err != nil {
@@ -85,7 +87,7 @@ func TestEscalationForAnotherStepsService(t *testing.T) {
 }
 
 func TestRestartsMustBeAnnounced(t *testing.T) {
-	hung := func() *plan.Plan { return planWithProbe(t, runs(), resource.SuspendedReason) }
+	hung := func() *plan.Plan { return planWithProbe(t, runs(), condition.Suspended) }
 	healthy := planWithProbe(t, runs(), "")
 	if hung().Digest() == healthy.Digest() {
 		t.Error("a plan that was saved without the restart would allow it")

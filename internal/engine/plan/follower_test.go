@@ -3,6 +3,7 @@ package plan
 import (
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -23,14 +24,14 @@ func TestFollower(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, content string
-		unhealthy     map[string]string
+		unhealthy     condition.Set
 		want          []resource.ID
 	}{
-		{"old manifest", "old", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"}, nil},
+		{"old manifest", "old", condition.Set{runs.ID().String(): {Message: "etcd runs an older manifest"}}, nil},
 		{"old manifest, and not serving", "old",
-			map[string]string{runs.ID().String(): "etcd still runs by an older manifest",
-				serves.ID().String(): "refused"}, []resource.ID{serves.ID()}},
-		{"current manifest", "new", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"},
+			condition.Set{runs.ID().String(): {Message: "etcd runs an older manifest"},
+				serves.ID().String(): {Message: "refused"}}, []resource.ID{serves.ID()}},
+		{"current manifest", "new", condition.Set{runs.ID().String(): {Message: "etcd runs an older manifest"}},
 			[]resource.ID{runs.ID()}},
 	} {
 		got := compare(s, resource.Observation{Resources: map[string]resource.Observed{manifest.ID().String(): is(c.content)},

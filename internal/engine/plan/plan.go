@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -42,6 +43,9 @@ func (r ResourceChange) disturbs() bool {
 type Remark struct {
 	Resource resource.ID `json:"resource"`
 	Text     string      `json:"text"`
+	// Reason is set for a failing probe.
+	Reason  condition.Reason `json:"reason,omitempty"`
+	failure condition.Condition
 }
 
 // StepChange describes the planned changes of one step.
@@ -193,15 +197,15 @@ func compare(s Step, all resource.Observation) StepChange {
 		id := r.ID()
 		o, seen := all.Resources[id.String()]
 		if seen && o.Note != "" {
-			c.Notes = append(c.Notes, Remark{id, o.Note})
+			c.Notes = append(c.Notes, Remark{Resource: id, Text: o.Note})
 		}
 		switch {
 		case seen && o.State == resource.Unknown:
-			c.Unknown = append(c.Unknown, Remark{id, o.Reason})
+			c.Unknown = append(c.Unknown, Remark{Resource: id, Text: o.Reason})
 			continue
 		case seen && o.Blocked != "":
 			c.BlockedForNow = c.BlockedForNow || o.Temporary && len(c.Blocked) == 0
-			c.Blocked = append(c.Blocked, Remark{id, o.Blocked})
+			c.Blocked = append(c.Blocked, Remark{Resource: id, Text: o.Blocked})
 			continue
 		}
 		var changes []resource.Change
@@ -231,7 +235,7 @@ func compare(s Step, all resource.Observation) StepChange {
 			continue // the probe tests the new state, so it says nothing about what runs now
 		}
 		if why, bad := all.Unhealthy[p.ID().String()]; bad {
-			c.Unhealthy = append(c.Unhealthy, Remark{p.ID(), why})
+			c.Unhealthy = append(c.Unhealthy, Remark{p.ID(), why.Message, why.Reason, why})
 		}
 	}
 	c.Escalations = c.escalations()

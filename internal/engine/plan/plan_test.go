@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
@@ -74,7 +75,7 @@ func bare() resource.Observation {
 	return resource.Observation{
 		Resources: map[string]resource.Observed{"sysctl a.b": present("value", "0"), "file /etc/a.conf": absent,
 			"file /etc/token": absent, "unit a.service": absent},
-		Unhealthy: map[string]string{"unit-active a.service": "systemd knows no unit a.service"},
+		Unhealthy: condition.Set{"unit-active a.service": {Message: "systemd knows no unit a.service"}},
 	}
 }
 
@@ -140,7 +141,8 @@ func worlds() map[string]world {
 	noted := with(upToDate(), "sysctl a.b", resource.Observed{State: resource.Absent,
 		Note: "this kernel has no a.b; it is only faster"})
 	unhealthy := upToDate()
-	unhealthy.Unhealthy = map[string]string{"unit-active a.service": "a.service is activating: cannot bind"}
+	unhealthy.Unhealthy = condition.Set{"unit-active a.service": {Reason: condition.Crashed,
+		Message: "a.service is activating: cannot bind"}}
 	pending := runs()
 	pending.Pending = []resource.ID{config.ID()}
 	otherToken := present("type", "file", "mode", "0644", "owner", "root:root", "digest",
@@ -483,7 +485,7 @@ func TestDigest(t *testing.T) {
 		"a problem": func(w *world) { w.problems = []plan.Finding{{Message: "its clock is off"}} },
 		"health": func(w *world) {
 			o := w.observed["m1"]
-			o.Unhealthy = map[string]string{"unit-active a.service": "no"}
+			o.Unhealthy = condition.Set{"unit-active a.service": {Message: "no"}}
 			w.observed["m1"] = o
 		},
 		"a note": func(w *world) {

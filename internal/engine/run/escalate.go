@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -24,18 +25,18 @@ func newEscalator(change *plan.StepChange) *escalator {
 }
 
 // due records the latest probe results, and returns a probe whose escalation is due, or nil.
-func (s *escalator) due(probes []resource.Probe, unhealthy map[string]string, now time.Time) resource.Probe {
+func (s *escalator) due(probes []resource.Probe, unhealthy condition.Set, now time.Time) resource.Probe {
 	var due resource.Probe
 	for _, p := range probes {
 		why := unhealthy[p.ID().String()]
-		if why == "" {
+		if !why.Failed() {
 			delete(s.failingSince, p.ID())
 			continue
 		}
 		if _, failing := s.failingSince[p.ID()]; !failing {
 			s.failingSince[p.ID()] = now
 		}
-		x := resource.EscalationOf(p, why)
+		x := p.Escalation(why)
 		allowed := x.Fix != nil && !s.applied[x.Fix.ID()] && (x.Routine || s.change.Announces(x.Fix.ID()))
 		if due == nil && allowed && now.Sub(s.failingSince[p.ID()]) >= x.After {
 			due = p

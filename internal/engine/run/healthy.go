@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -65,7 +66,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
 		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
-			x, start := resource.EscalationOf(p, unhealthy[p.ID().String()]), time.Now()
+			x, start := p.Escalation(unhealthy[p.ID().String()]), time.Now()
 			changed, err := e.escalate(ctx, h, n, p, x)
 			if err != nil {
 				return err
@@ -95,21 +96,21 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 }
 
 // adviceFor returns the advice for the first failing probe that apply cannot repair, as a suffix for an error message.
-func adviceFor(probes []resource.Probe, unhealthy map[string]string) string {
+func adviceFor(probes []resource.Probe, unhealthy condition.Set) string {
 	for _, p := range probes {
 		why := unhealthy[p.ID().String()]
-		if x := resource.EscalationOf(p, why); why != "" && x.Action == "" && x.Advice != "" {
-			return ". " + x.AdviceAfterPlan()
+		if x := p.Escalation(why); why.Failed() && x.Action == "" && x.Advice != "" {
+			return ". " + x.Advice
 		}
 	}
 	return ""
 }
 
 // describe lists the failing probes and their reasons on one line.
-func describe(unhealthy map[string]string) string {
+func describe(unhealthy condition.Set) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(unhealthy)) {
-		all = append(all, id+": "+unhealthy[id])
+		all = append(all, id+": "+unhealthy[id].Message)
 	}
 	return strings.Join(all, "; ")
 }

@@ -143,7 +143,7 @@ func (e *execution) probe(ctx context.Context, instance plan.Instance) (why stri
 		_, lost := errors.AsType[*agent.LostError](err)
 		return err.Error(), !lost && ctx.Err() == nil
 	}
-	return unhealthy[instance.Probe.ID().String()], true
+	return unhealthy[instance.Probe.ID().String()].Message, true
 }
 
 // service returns the state of a service. The caller holds the lock.

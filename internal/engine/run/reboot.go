@@ -56,7 +56,7 @@ func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why string, err
 	if err != nil && unhealthy == nil { // the call failed, not the probe
 		return nil, err.Error(), nil
 	}
-	return h, unhealthy[r.Booted.ID().String()], err
+	return h, unhealthy[r.Booted.ID().String()].Message, err
 }
 
 // showOutput emits a note for each line of a command's output.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -20,7 +21,7 @@ import (
 type Host interface {
 	Apply(ctx context.Context, s plan.Step, progress func(agent.Progress)) error
 	Remove(ctx context.Context, ids []resource.ID, progress func(agent.Progress)) error
-	Check(ctx context.Context, probes []resource.Probe) (map[string]string, error)
+	Check(ctx context.Context, probes []resource.Probe) (condition.Set, error)
 	// Reset removes everything that Kubewright installed on the host, including its own records.
 	Reset(ctx context.Context, progress func(agent.Progress)) error
 	// ResetWithData is like Reset, but also deletes etcd data that was not released.

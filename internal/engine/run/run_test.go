@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -213,11 +214,16 @@ func (h *host) ResetWithData(context.Context, func(agent.Progress)) error {
 	return nil
 }
 
-func (h *host) Check(_ context.Context, probes []resource.Probe) (map[string]string, error) {
+func (h *host) Check(_ context.Context, probes []resource.Probe) (condition.Set, error) {
 	if h.l.check == nil {
 		return nil, nil
 	}
-	return h.l.check(id(h.name, probes[0].ID().Name))
+	messages, err := h.l.check(id(h.name, probes[0].ID().Name))
+	failing := condition.Set{}
+	for probe, message := range messages {
+		failing[probe] = condition.Condition{Reason: condition.NotReady, Message: message}
+	}
+	return failing, err
 }
 
 func (h *host) Finish() {

@@ -134,13 +134,13 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		k.KubeletVersion = g.kubeletVersion()
 		unhealthy, err := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}.Check(g.ctx,
 			g.env)
-		k.Kubelet = unhealthy == "" && err == nil
+		k.Kubelet = !unhealthy.Failed() && err == nil
 	}
 	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
 	g.recordError(err)
 	if k.Runtime != "" {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
-		k.RuntimeDown = unhealthy != "" || err != nil
+		k.RuntimeDown = unhealthy.Failed() || err != nil
 		k.Store = g.runtimeStore(k)
 	}
 	k.CollectedImages = collected.Recorded(g.env)

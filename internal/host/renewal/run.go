@@ -73,14 +73,7 @@ func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Enco
 	if err != nil {
 		return err
 	}
-	why, err := resource.Poll(ctx, env, time.Second, healthTimeout, func(ctx context.Context) (string, error) {
-		for _, p := range probes {
-			if why, err := p.Check(ctx, env); why != "" || err != nil {
-				return why, err
-			}
-		}
-		return "", nil
-	})
+	why, err := resource.Await(ctx, env, time.Second, healthTimeout, probes...)
 	switch {
 	case err != nil:
 		return err

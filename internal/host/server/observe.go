@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
@@ -36,7 +37,7 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 			wanted[each.ID()] = true
 		}
 	}
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	found := make([]resource.Observation, len(steps))
 	looking, lookingCtx := errgroup.WithContext(ctx)
 	looking.SetLimit(observers)
@@ -64,7 +65,7 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 
 // observeStep observes the resources of a step in order, and then runs its probes.
 func (a *server) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (resource.Observation, error) {
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	for _, each := range s.resources {
 		if ctx.Err() != nil {
 			return o, ctx.Err()
@@ -124,7 +125,7 @@ func decodeProbes(all []resource.Encoded) ([]resource.Probe, error) {
 }
 
 type unhealthy struct {
-	why      string
+	why      condition.Condition
 	hopeless bool
 }
 
@@ -136,10 +137,12 @@ func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[
 		asking.Go(func() {
 			why, err := p.Check(ctx, env)
 			if err != nil {
-				answers[i] = unhealthy{err.Error(), true}
-				return
+				if !why.Failed() {
+					why = condition.New(condition.NotChecked, p.ID().Name, err.Error())
+				}
+				why.Message = err.Error()
 			}
-			answers[i] = unhealthy{why, false}
+			answers[i] = unhealthy{why, err != nil}
 		})
 	}
 	asking.Wait()
@@ -157,7 +160,7 @@ func (a *server) Check(ctx context.Context, r *protocol.CheckRequest) (*protocol
 	if err != nil {
 		return nil, explainError(err)
 	}
-	reply := &protocol.CheckReply{Unhealthy: map[string]string{}}
+	reply := &protocol.CheckReply{Unhealthy: condition.Set{}}
 	for id, u := range check(ctx, a.env(), probes) {
 		reply.Unhealthy[id] = u.why
 		if u.hopeless {

@@ -24,6 +24,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -286,7 +287,7 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 	first.Ensures = []resource.Probe{ask("one"), ask("two")}
 	second.Ensures = []resource.Probe{ask("three"), ask("four")}
 	o := observe(t, h.session(t), first, second)
-	if len(o.Resources) != 2 || len(o.Unhealthy) != 4 || o.Unhealthy["answers four"] != "four: unhealthy" {
+	if len(o.Resources) != 2 || len(o.Unhealthy) != 4 || o.Unhealthy["answers four"].Message != "four: unhealthy" {
 		t.Errorf("observed %v, %v", o.Resources, o.Unhealthy)
 	}
 }
@@ -1016,7 +1017,8 @@ func TestCheck(t *testing.T) {
 	c, _ := h.connect(t)
 	unhealthy, err := c.Check(t.Context(), []resource.Probe{systemd.UnitActive{Name: "on.service"},
 		systemd.UnitActive{Name: "off.service"}})
-	if err != nil || len(unhealthy) != 1 || unhealthy["unit-active off.service"] != "off.service is inactive" {
+	if err != nil || len(unhealthy) != 1 || unhealthy["unit-active off.service"] !=
+		condition.New(condition.Inactive, "off.service", "off.service is inactive") {
 		t.Errorf("%q, %v", unhealthy, err)
 	}
 	if _, err := c.Check(t.Context(), []resource.Probe{systemd.UnitActive{Name: "none.service"}}); err == nil ||

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // A rule detects one known cause of cluster failures.
@@ -210,7 +208,7 @@ func nodeRules(s status.Status) []rule {
 			evidence: anyOf(drifted(func(d Drift) bool { return d.Kind == plan.KindNoImage }),
 				ofKind(plan.KindPodImage),
 				quoting(`ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|failed to pull`)),
-			explains: both(hostSays(regexp.QuoteMeta(staticpod.MaybeNoImage)),
+			explains: both(hostSays(`its image may be missing`),
 				either(namesProgram, evidenceSays(`: missing$`))),
 			remedy: "Check the image name and that the registry is reachable (\"crictl pull\" on the host). " +
 				"\"kubewright apply\" restores the images of the cluster's own components",

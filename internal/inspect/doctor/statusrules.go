@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // The rules in this file take their evidence and remedies from findings in which status already names a cause.
@@ -31,7 +30,7 @@ func nodeStateRules() []rule {
 			evidence: quoting(`(unknown flag|invalid argument|flag provided but not defined).*--\S+ is set in /`),
 			explains: serviceDown,
 		}, {
-			name: "a process is suspended", evidence: quoting(regexp.QuoteMeta(resource.SuspendedReason)),
+			name: "a process is suspended", evidence: quoting(` is suspended `),
 			explains: serviceDown,
 		}, {
 			name: "leases of Pod addresses are leaked or lost", evidence: ofKind(plan.KindAddressLease),

@@ -59,7 +59,7 @@ func (v *statusData) workloads() []AddonStatus {
 		s := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name, State: Healthy}
 		if v.apiHost == "" {
 			s.State, s.Why = Unknown, v.noAPI
-		} else if why := v.addons[w.ID().String()]; why != "" {
+		} else if why := v.addons[w.ID().String()].Message; why != "" {
 			s.State, s.Why = Unhealthy, strings.TrimPrefix(why, fmt.Sprintf("%s %s/%s: ", w.Kind, w.Namespace, w.Name))
 		}
 		list = append(list, s)

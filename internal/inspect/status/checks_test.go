@@ -104,7 +104,8 @@ func TestCheckFindings(t *testing.T) {
 			r := &condition.Condition{Reason: condition.WebhookFailed, Message: failedCall}
 			stale(w, 0).Rejection, stale(w, 1).Rejection = r, r
 			w.checked.pods.Unscheduled = web
-			w.addons["rollout Deployment kube-system/coredns"] = "0 of 2 Pods are available"
+			w.addons["rollout Deployment kube-system/coredns"] = condition.New(condition.NotReady,
+				"Deployment kube-system/coredns", "0 of 2 Pods are available")
 		}, false, []string{
 			"kube-system/kube-controller-manager is stale (last renewed 74s ago by cp2_5e0c); updates are blocked by " +
 				named, remove, "Fix the problems above first"}},
@@ -226,7 +227,7 @@ func TestElectionsFollowFlags(t *testing.T) {
 	w.cluster.Scheduler.ExtraArgs = map[string]string{"leader-elect-resource-name": "mine",
 		"leader-elect-lease-duration": "2m"}
 	for _, pods := range w.pods {
-		pods[1].Unhealthy = "exited"
+		pods[1].Unhealthy = condition.New(condition.Crashed, "kube-controller-manager", "exited")
 	}
 	w.look()
 	want := []kubehealth.Election{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -37,12 +38,12 @@ type statusData struct {
 	hosts     map[string]facts.Host
 	missing   map[string]string         // why each unreachable host could not be reached
 	found     map[string]resource.Found // reports, by host
-	unhealthy map[string]map[string]string
+	unhealthy map[string]condition.Set
 	lost      map[string]string // errors of hosts that failed after they had connected
 	// apiHost is the host that queried the API, or empty if none could.
 	apiHost string
 	api     resource.Found
-	addons  map[string]string
+	addons  condition.Set
 	// checks holds the results of the kubehealth reports.
 	checks resource.Found
 	// services holds the report on LoadBalancer Services, and entries those on manifests and charts.
@@ -58,7 +59,7 @@ const queryTime = 40 * time.Second
 // Collect collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
 // reports everything else.
 func Collect(ctx context.Context, s *engine.Session) (Status, error) {
-	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
+	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]condition.Set{},
 		lost: map[string]string{}, all: all.Declared()}
 	v.hosts, v.missing = s.Facts()
 	v.cluster = withRuntimesInUse(s.Cluster(), v.hosts)
@@ -95,7 +96,7 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 
 // queryHost collects the health reports and probe results of the components on a host.
 func queryHost(ctx context.Context, s *engine.Session, v *statusData, h v1alpha1.Host) (found resource.Found,
-	unhealthy map[string]string, err error) {
+	unhealthy condition.Set, err error) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 	client, err := s.Fleet().Connected(limited, h.Name)

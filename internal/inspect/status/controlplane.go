@@ -54,7 +54,8 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 			{"kube-scheduler", c.Scheduler},
 		} {
 			switch {
-			case p.State == Unhealthy && p.Why != noManifest && !strings.HasSuffix(p.Why, resource.SuspendedReason) &&
+			case p.State == Unhealthy && p.Why != noManifest &&
+				!strings.HasSuffix(p.Why, resource.Suspension("").Message) &&
 				v.apiHost == "" && s.Etcd.Quorum == Unhealthy:
 				f.fail(c.Host, p.name+": "+p.Why, quorumFirst)
 			case p.State == Unhealthy:
@@ -122,7 +123,8 @@ func (v *statusData) program(host, name string) ProgramStatus {
 			continue
 		}
 		s := ProgramStatus{State: Healthy, Version: upgrade.Tag(p.Image)}
-		if why := cmp.Or(p.Unhealthy, v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()]); why != "" {
+		if why := cmp.Or(p.Unhealthy.Message,
+			v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()].Message); why != "" {
 			s.State, s.Why = Unhealthy, why
 		}
 		return s

@@ -121,7 +121,7 @@ func (v *statusData) probed(host string, probes ...resource.Probe) BalancerStatu
 		return b
 	}
 	for _, p := range probes {
-		if why := v.unhealthy[host][p.ID().String()]; why != "" {
+		if why := v.unhealthy[host][p.ID().String()].Message; why != "" {
 			b.State, b.Why = Unhealthy, why
 			return b
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
@@ -19,12 +20,12 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 	const way = "http-answers 10.0.0.10:6443"
 	for _, c := range []struct {
 		name, endpoint string
-		unhealthy      map[string]map[string]string
+		unhealthy      map[string]condition.Set
 		ways           []BalancerStatus
 		balancers      int
 	}{
 		{"well", external, nil, []BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Healthy}}, 0},
-		{"unreachable from one host", external, map[string]map[string]string{"w2": {way: "no route to host"}},
+		{"unreachable from one host", external, map[string]condition.Set{"w2": {way: {Message: "no route to host"}}},
 			[]BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Unhealthy, Why: "no route to host"}}, 0},
 		{"only for users", "{kind: external, address: 10.0.0.10, local: true}", nil,
 			[]BalancerStatus{

@@ -169,7 +169,7 @@ func (v *statusData) addProbeFindings(f *findingList) {
 				continue
 			}
 			for _, p := range one.Probes(v.cluster, h) {
-				why := failed[p.ID().String()]
+				why := failed[p.ID().String()].Message
 				if _, later := p.(systemd.Activates); later && why != "" {
 					f.warn(h.Name, why, v.probeRemedy(h.Name, p))
 				} else if why != "" {

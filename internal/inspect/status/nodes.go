@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -62,7 +63,8 @@ func (v *statusData) nodeRemedy(n NodeStatus) string {
 	case n.Why == unregistered:
 		return seeKubelet + ". " + applyRepairs
 	}
-	return cmp.Or(v.hostRemedy(*v.cluster.Host(n.Name)), kubenode.Ready{Name: n.Name}.Escalation(n.Why).Remedy())
+	return cmp.Or(v.hostRemedy(*v.cluster.Host(n.Name)),
+		kubenode.Ready{Name: n.Name}.Escalation(condition.Condition{}).Remedy())
 }
 
 // NodeStatus describes the state of a node.
@@ -101,7 +103,7 @@ func (v *statusData) nodes() []NodeStatus {
 		} else if why == "" {
 			s.State, s.Why = Unhealthy, unregistered
 		}
-		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()].Message
 		if kubelet != "" && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
 			s.State, s.Why = Unhealthy, kubelet

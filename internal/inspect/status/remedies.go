@@ -14,8 +14,8 @@ import (
 // escalation that apply uses.
 func (v *statusData) probeRemedy(host string, probes ...resource.Probe) string {
 	for _, p := range probes {
-		if why := v.unhealthy[host][p.ID().String()]; why != "" {
-			return resource.EscalationOf(p, why).Remedy()
+		if why := v.unhealthy[host][p.ID().String()]; why.Failed() {
+			return p.Escalation(why).Remedy()
 		}
 	}
 	return ""
@@ -35,8 +35,8 @@ func (v *statusData) podRemedy(host, name string) string {
 		return applyRepairs
 	}
 	for _, p := range v.staticPods(host) {
-		if p.Name == name && !p.Copy && p.Unhealthy != "" {
-			return resource.EscalationOf(staticpod.Runs{Name: name}, p.Unhealthy).Remedy() + "; " + log
+		if p.Name == name && !p.Copy && p.Unhealthy.Failed() {
+			return staticpod.Runs{Name: name}.Escalation(p.Unhealthy).Remedy() + "; " + log
 		}
 	}
 	_, probes := v.all.Health(v.cluster, *v.cluster.Host(host))
@@ -45,7 +45,7 @@ func (v *statusData) podRemedy(host, name string) string {
 			return remedy + "; " + log
 		}
 	}
-	return component.UnhealthyPodAdvice + "; " + log
+	return resource.Escalation{Advice: component.UnhealthyPodAdvice, SeePlan: true}.Remedy() + "; " + log
 }
 
 // hostRemedy returns the remedy for a failing probe on a host that can make its node unhealthy, or "" if there is none.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // addStaleDataFindings reports etcd members with stale data. Where apply would not replace the member, it also removes
@@ -18,7 +17,7 @@ func (v *statusData) addStaleDataFindings(f *findingList) {
 		stale, stuck := etcd.StaleFindings(v.cluster, e, v.hosts)
 		causes.problems(stale)
 		for i, other := range f.list {
-			explained := strings.Contains(other.Remedy, resource.SeePlan) &&
+			explained := strings.Contains(other.Remedy, "kubewright plan") &&
 				slices.ContainsFunc(stale, func(cause plan.Finding) bool { return cause.Host == other.Host })
 			if explained || slices.Contains(stuck, other.Host) && strings.Contains(other.Remedy, "kubewright apply") {
 				f.list[i].Remedy = "Resolve the stale etcd data on this host first"

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -22,8 +23,10 @@ func (w *world) withStaleData(member string) {
 		w.hosts[m.Name] = f
 	}
 	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
-	w.pods["cp3"][3].Unhealthy = "container etcd of etcd exited with code 0: no leader"
-	w.pods["cp3"][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
+	w.pods["cp3"][3].Unhealthy = condition.New(condition.Crashed, "etcd",
+		"container etcd of etcd exited with code 0: no leader")
+	w.pods["cp3"][0].Unhealthy = condition.New(condition.Crashed, "kube-apiserver",
+		"container kube-apiserver of kube-apiserver exited with code 1")
 }
 
 func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {

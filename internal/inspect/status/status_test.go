@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -65,13 +66,16 @@ func TestStatus(t *testing.T) {
 			m.Leader, m.Unhealthy = "", "the health of etcd is not known"
 			w.members["cp1"] = m
 			w.members["cp2"] = etcd.Status{Unhealthy: "dial tcp 127.0.0.1:2379: connect: connection refused"}
-			w.pods["cp2"][3].Unhealthy = "container etcd of etcd exited with code 1 on attempt 7: no space " +
-				"left on device"
+			w.pods["cp2"][3].Unhealthy = condition.New(condition.Crashed, "etcd",
+				"container etcd of etcd exited with code 1 on attempt 7: no space "+
+					"left on device")
 			for _, cp := range []string{"cp1", "cp2"} {
-				w.pods[cp][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
+				w.pods[cp][0].Unhealthy = condition.New(condition.Crashed, "kube-apiserver",
+					"container kube-apiserver of kube-apiserver exited with code 1")
 			}
 			for _, worker := range []string{"w1", "w2"} {
-				w.unhealthy[worker]["http-answers endpoint"] = "endpoint: EOF"
+				w.unhealthy[worker]["http-answers endpoint"] = condition.New(condition.ConnectionFailed, "endpoint",
+					"endpoint: EOF")
 			}
 			w.stopAPI()
 		}, false},
@@ -108,12 +112,15 @@ func TestStatus(t *testing.T) {
 			w.certs["cp3"][2] = credential.CertificateFound{Path: "/etc/kubernetes/pki/apiserver.crt",
 				Problem: "it holds no certificate"}
 			w.nodes[3].Ready, w.nodes[3].Why = false, "NodeStatusUnknown: Kubelet stopped posting node status."
-			w.unhealthy["w1"]["unit-active kubelet.service"] = "kubelet.service is activating: part of the existing " +
-				"bootstrap client certificate is expired"
+			w.unhealthy["w1"]["unit-active kubelet.service"] = condition.New(condition.Crashed, "kubelet.service",
+				"kubelet.service is activating: part of the existing "+
+					"bootstrap client certificate is expired")
 			w.pods["cp2"] = w.pods["cp2"][:2]
 			w.nodes[4].Kubelet = "v1.38.0"
-			w.addons["rollout Deployment kube-system/coredns"] = "Deployment kube-system/coredns: 0 of 2 Pods are " +
-				"available; Pod coredns-1: ImagePullBackOff"
+			w.addons["rollout Deployment kube-system/coredns"] = condition.New(condition.ImagePullFailed,
+				"Deployment kube-system/coredns",
+				"Deployment kube-system/coredns: 0 of 2 Pods are "+
+					"available; Pod coredns-1: ImagePullBackOff")
 			for name, m := range w.members {
 				m.Alarms = []string{"NOSPACE"}
 				w.members[name] = m
@@ -228,7 +235,7 @@ func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
 		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" && s.Name == name })
 		for _, p := range slices.Backward(steps[i].Ensures) {
 			id := p.ID().String()
-			w.unhealthy["w1"][id] = id + " failed"
+			w.unhealthy["w1"][id] = condition.New(condition.NotReady, "", id+" failed")
 			if got := w.look().Findings; len(got) != 1 || got[0].Message != id+" failed" {
 				t.Errorf("%s fails, and the findings are %v", id, got)
 			}
@@ -242,7 +249,8 @@ func TestStatusAsksTheScheduler(t *testing.T) {
 	_, probes := w.all.Health(w.cluster, *w.cluster.Host("cp2"))
 	for _, p := range probes {
 		if p.ID().Name == "kube-scheduler" {
-			w.unhealthy["cp2"][p.ID().String()] = "kube-scheduler does not answer within 3s"
+			w.unhealthy["cp2"][p.ID().String()] = condition.New(condition.NotReady, "",
+				"kube-scheduler does not answer within 3s")
 		}
 	}
 	if s := w.look(); s.Healthy || s.ControlPlanes[1].Scheduler.State != Unhealthy || len(s.Findings) != 1 {
@@ -258,7 +266,8 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
 		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)
 	}
-	w.unhealthy["cp2"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] = "kubelet.service is failed"
+	w.unhealthy["cp2"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] = condition.New(condition.Inactive,
+		"kubelet.service", "kubelet.service is failed")
 	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Host != "cp2" {
 		t.Errorf("got findings %v; want one for cp2", s.Findings)
 	}
@@ -289,7 +298,7 @@ func TestStatusOfOneMoreComponent(t *testing.T) {
 		t.Errorf("status does not run its probe: %v", asked)
 	}
 	const why = "agent.service is failed"
-	w.unhealthy["w1"][active.ID().String()] = why
+	w.unhealthy["w1"][active.ID().String()] = condition.New(condition.NotReady, "", why)
 	if s := w.look(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Host != "w1" || s.Findings[0].Message != why {
 		t.Errorf("status does not show its failed probe: %v", s.Findings)
 	}

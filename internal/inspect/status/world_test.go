@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
@@ -44,8 +45,8 @@ func newWorld(t *testing.T) *world {
 		statusData: statusData{
 			cluster: c, now: statusNow, hosts: inspecttest.Hosts(c),
 			missing: map[string]string{}, found: map[string]resource.Found{},
-			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, apiHost: "cp1",
-			addons: map[string]string{}, all: all.Declared(),
+			unhealthy: map[string]condition.Set{}, lost: map[string]string{}, apiHost: "cp1",
+			addons: condition.Set{}, all: all.Declared(),
 		},
 		pods: map[string][]staticpod.Found{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
@@ -57,7 +58,7 @@ func newWorld(t *testing.T) *world {
 	members := []etcd.Member{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
 	for i, h := range w.cluster.Hosts {
 		plane := i < 3
-		w.unhealthy[h.Name] = map[string]string{}
+		w.unhealthy[h.Name] = condition.Set{}
 		w.nodes = append(w.nodes, kubenode.NodeFound{Name: h.Name, Ready: true, Kubelet: "v1.37.1",
 			Runtime: "containerd://2.4.2"})
 		w.certs[h.Name] = []credential.CertificateFound{

@@ -1,8 +1,12 @@
 package container
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 const boltPanic = `Starting containerd.service - containerd container runtime...
@@ -57,8 +61,20 @@ func TestRuntimeEscalation(t *testing.T) {
 		{RuntimeAnswers{}, MetadataPlugin + ": timeout", "restart containerd.service"},
 		{RuntimeAnswers{}, MetadataPlugin + ": invalid database", "set containerd's store aside and rebuild it"},
 	} {
-		if got := c.probe.Escalation(c.why).Action; got != c.want {
+		env := &resource.Env{Containerd: failedPlugin{failure: c.why}}
+		failure := c.probe.pluginFailure(t.Context(), env, errors.New("unknown service"))
+		if got := c.probe.Escalation(failure).Action; got != c.want {
 			t.Errorf("%q: got %q; want %q", c.why, got, c.want)
 		}
 	}
+}
+
+// failedPlugin is a containerd in which one plugin failed to load.
+type failedPlugin struct {
+	resource.Containerd
+	failure string
+}
+
+func (p failedPlugin) PluginErrors(context.Context, string) ([]string, error) {
+	return []string{p.failure}, nil
 }

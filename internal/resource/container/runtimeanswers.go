@@ -2,13 +2,13 @@ package container
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -29,40 +29,44 @@ func (p RuntimeAnswers) ID() resource.ID { return resource.ID{Kind: "runtime-ans
 
 // Check requests the runtime's version and waits at most 5 s. The runtime may be starting, so no failure is treated as
 // permanent.
-func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	_, err := env.CRI.Version(limited, p.Socket)
 	switch {
 	case ctx.Err() != nil:
-		return "", ctx.Err()
+		return condition.Condition{}, ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s did not respond within %v", p.Name, resource.AnswerTime), nil
+		return condition.Newf(condition.RuntimeDown, p.Name,
+			"%s did not respond within %v", p.Name, resource.AnswerTime), nil
 	case status.Code(err) == codes.Unimplemented:
-		return err.Error() + pluginFailure(limited, env, p.Socket), nil
+		return p.pluginFailure(limited, env, err), nil
 	case err != nil:
-		return err.Error(), nil
+		return condition.New(condition.RuntimeDown, p.Name, err.Error()), nil
 	}
-	return "", nil
+	return condition.Condition{}, nil
 }
 
-// pluginFailure explains, as a suffix for a message, why containerd runs without its CRI plugin. It returns "" if no
-// plugin has failed.
-func pluginFailure(ctx context.Context, env *resource.Env, endpoint string) string {
-	failures, _ := env.Containerd.PluginErrors(ctx, strings.TrimPrefix(endpoint, "unix://"))
+// pluginFailure explains the error of a containerd that runs without its CRI plugin.
+func (p RuntimeAnswers) pluginFailure(ctx context.Context, env *resource.Env, err error) condition.Condition {
+	failures, _ := env.Containerd.PluginErrors(ctx, strings.TrimPrefix(p.Socket, "unix://"))
+	reason := condition.RuntimeDown
 	for _, failure := range failures {
-		name, _, _ := strings.Cut(failure, ":")
-		if name == MetadataPlugin || strings.Contains(name, ".cri") {
-			return "; a plugin failed to load: " + kube.OneLine(failure)
+		if name, _, _ := strings.Cut(failure, ":"); name != MetadataPlugin && !strings.Contains(name, ".cri") {
+			continue
 		}
+		if strings.Contains(failure, MetadataPlugin) && IsCorruption(failure) {
+			reason = condition.CorruptStore
+		}
+		return condition.Newf(reason, p.Name, "%v; a plugin failed to load: %s", err, kube.OneLine(failure))
 	}
-	return ""
+	return condition.New(reason, p.Name, err.Error())
 }
 
 // Escalation restarts the runtime, which leaves its containers running. A restart cannot repair a corrupt store, but
 // containerd's step rebuilds it.
-func (p RuntimeAnswers) Escalation(why string) resource.Escalation {
-	if strings.Contains(why, MetadataPlugin) && IsCorruption(why) {
+func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
+	if c.Reason == condition.CorruptStore {
 		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
 	}
 	runtime := facts.ContainerRuntimes()[0]

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -91,23 +92,23 @@ func (p ExternalAnswers) ID() resource.ID {
 }
 
 // Escalation returns advice, because Kubewright does not manage an external etcd.
-func (p ExternalAnswers) Escalation(string) resource.Escalation {
+func (p ExternalAnswers) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: "Check that the external etcd has a quorum, and that this host can reach it " +
 		"with the endpoints and certificates in etcd.external"}
 }
 
 // Check queries each endpoint once.
-func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	servers, err := p.queryAll(ctx, env)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	var why []string
 	for _, s := range servers {
 		if s.Unhealthy == "" {
-			return "", nil
+			return condition.Condition{}, nil
 		}
 		why = append(why, s.URL+": "+s.Unhealthy)
 	}
-	return "external etcd: " + strings.Join(why, "; "), nil
+	return condition.New(condition.NotReady, "etcd", "external etcd: "+strings.Join(why, "; ")), nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -22,21 +23,21 @@ func (h Healthy) ID() resource.ID {
 }
 
 // Escalation returns advice, because the member's host is not in the cluster file.
-func (h Healthy) Escalation(string) resource.Escalation {
+func (h Healthy) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: `Start that etcd member, or remove it with "etcdctl member remove"`}
 }
 
 // Check makes a linearizable read.
-func (h Healthy) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (h Healthy) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	config, err := etcdCredentials(env, h.Client)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	why := "the member has never started"
 	for _, url := range h.URLs {
 		if why = etcd.Unhealthy(ctx, config, url); why == "" {
-			break
+			return condition.Condition{}, nil
 		}
 	}
-	return why, nil
+	return condition.New(condition.NotReady, "etcd", why), nil
 }

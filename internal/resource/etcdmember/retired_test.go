@@ -61,7 +61,7 @@ func TestHealthy(t *testing.T) {
 	c.Stop("cp3")
 	for want, urls := range map[string][]string{"": servers[:1], "connection refused": servers[2:],
 		"the member has never started": nil} {
-		if why, err := (etcdmember.Healthy{URLs: urls}).Check(t.Context(), env); why != want || err != nil {
+		if why, err := (etcdmember.Healthy{URLs: urls}).Check(t.Context(), env); why.Message != want || err != nil {
 			t.Errorf("%v: got %q, %v; want %q", urls, why, err, want)
 		}
 	}

@@ -166,9 +166,7 @@ func (b Block) Diff(o resource.Observed) []resource.Change {
 
 // wait waits until the Once endpoint responds.
 func (b Block) wait(ctx context.Context, env *resource.Env) error {
-	why, err := resource.Poll(ctx, env, oncePause, onceTimeout, func(ctx context.Context) (string, error) {
-		return b.Once.Check(ctx, env)
-	})
+	why, err := resource.Await(ctx, env, oncePause, onceTimeout, b.Once)
 	if err == nil && why != "" {
 		err = fmt.Errorf("%s was not changed, because it would direct clients to an endpoint that does not respond: after %s, %s", b.Path,
 			onceTimeout, why)

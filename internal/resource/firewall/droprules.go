@@ -38,7 +38,7 @@ var (
 	dropRule = regexp.MustCompile(`^((?:[^"]|"[^"]*")*?)\b(?:drop|reject|xt target "?REJECT)\b`)
 	// neutralWords matches the parts of a rule that do not select packets, or that a UDP port implies.
 	neutralWords = regexp.MustCompile(`\b(counter|log( prefix "[^"]*")?|(meta l4proto|ip protocol) udp)( |$)`)
-	condition    = regexp.MustCompile(`^(ip6? [sd]addr|[io]if(?:name)?|udp dport) (\S+) *`)
+	ruleMatch    = regexp.MustCompile(`^(ip6? [sd]addr|[io]if(?:name)?|udp dport) (\S+) *`)
 	passesOn     = regexp.MustCompile(`\b(accept|jump|goto|vmap|return)\b`)
 )
 
@@ -100,7 +100,7 @@ func (r DropRulesReport) blockingRules(table string) []string {
 // selectsPods reports whether traffic between Pods can meet all the conditions of a rule.
 func (r DropRulesReport) selectsPods(conditions string) bool {
 	for conditions != "" {
-		m := condition.FindStringSubmatch(conditions)
+		m := ruleMatch.FindStringSubmatch(conditions)
 		if m == nil || !r.matches(m[1], m[2]) {
 			return false
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -60,24 +61,24 @@ func (t NftablesTables) Apply(ctx context.Context, env *resource.Env, _ resource
 }
 
 // Escalation refers to the resource of the same name.
-func (t NftablesTables) Escalation(string) resource.Escalation {
+func (t NftablesTables) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Action: "load the nftables rules again"}
 }
 
 // Check reports the missing tables.
-func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	o, err := t.Observe(ctx, env)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	var gone []string
 	for _, c := range t.Diff(o) {
 		gone = append(gone, c.What)
 	}
 	if len(gone) == 0 {
-		return "", nil
+		return condition.Condition{}, nil
 	}
-	return fmt.Sprintf(
+	return condition.Newf(condition.RulesFlushed, t.Unit,
 		"%s is active, but its nftables rules were flushed (missing: %s); run \"kubewright apply\" to load them again",
 		t.Unit, strings.Join(gone, ", ")), nil
 }

@@ -45,8 +45,8 @@ func TestNftablesTables(t *testing.T) {
 			gone = append(gone, d.What)
 		}
 		why, err := r.Check(t.Context(), env)
-		if err != nil || strings.Join(gone, ", ") != c.gone || !strings.Contains(why, c.gone) ||
-			(why == "") != (c.gone == "") {
+		if err != nil || strings.Join(gone, ", ") != c.gone || !strings.Contains(why.Message, c.gone) ||
+			(!why.Failed()) != (c.gone == "") {
 			t.Errorf("%s: missing tables %q, want %q; Check returned %q, %v", c.name, gone, c.gone, why, err)
 		}
 		if err := resource.Ensure(t.Context(), env, r); err != nil || m.Reloads(unit) != c.reloads {

@@ -73,7 +73,7 @@ func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Clien
 	}
 	why, err := resource.Poll(ctx, env, 200*time.Millisecond, establishTime, func(ctx context.Context) (string, error) {
 		ready, err := workload.CheckReady(ctx, env, c, applied)
-		return ready.Why, kubeapi.MarkTransient(err)
+		return ready.Why.Message, kubeapi.MarkTransient(err)
 	})
 	if why != "" {
 		return errors.New(why)

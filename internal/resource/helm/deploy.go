@@ -149,8 +149,8 @@ func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.
 		}
 		details = append(details, "the hook comes from "+kube.OneLine(hook.Path))
 		objects, _ := releaseObjects(ctx, c, r.Namespace, r.Name, hook.Manifest)
-		if ready, _ := workload.CheckReady(ctx, env, c, refsOf(objects)); ready.Why != "" {
-			details = append(details, hide.text(ready.Why))
+		if ready, _ := workload.CheckReady(ctx, env, c, refsOf(objects)); ready.Why.Failed() {
+			details = append(details, hide.text(ready.Why.Message))
 		}
 	}
 	if len(details) == 0 {

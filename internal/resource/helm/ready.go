@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -40,7 +41,8 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 	}
 	latest := h.latest()
 	if !latest.managed() || latest.status() == uninstalled {
-		return readiness{application.NotApplied, workload.Readiness{Why: "the release is not installed"}}, nil
+		why := condition.New(condition.NotFound, e.Name, "the release is not installed")
+		return readiness{application.NotApplied, workload.Readiness{Why: why}}, nil
 	}
 	stored, err := readStored(ctx, c, latest)
 	if err != nil {
@@ -48,8 +50,8 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 	}
 	hide := stored.redactor().sparing(e.Name, e.Namespace)
 	if latest.status() != deployed {
-		why := fmt.Sprintf("revision %d has the status %s: %s", latest.number(), kube.OneLine(string(latest.status())),
-			shorten(hide.message(stored.Info.Description)))
+		why := condition.Newf(condition.NotReady, e.Name, "revision %d has the status %s: %s", latest.number(),
+			kube.OneLine(string(latest.status())), shorten(hide.message(stored.Info.Description)))
 		return readiness{application.Failed, workload.Readiness{Why: why}}, nil
 	}
 	objects, err := releaseObjects(ctx, c, e.Namespace, e.Name, stored.Manifest)
@@ -57,13 +59,13 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 		return readiness{}, err
 	}
 	ready, err := workload.CheckReady(ctx, env, c, refsOf(objects))
-	if ready.Why == "" {
+	if !ready.Why.Failed() {
 		return readiness{phase: application.Ready}, err
 	}
 	for _, o := range objects {
 		hide = hide.sparing(o.name())
 	}
-	ready.Why = hide.text(ready.Why)
+	ready.Why.Message, ready.Why.Peer = hide.text(ready.Why.Message), hide.text(ready.Why.Peer)
 	return readiness{application.NotReady, ready}, err
 }
 
@@ -92,7 +94,7 @@ func (p Ready) Follows() resource.ID { return Release{Name: p.Name, Namespace: p
 func (p Ready) Takes() time.Duration { return p.Timeout }
 
 // Check returns Kubernetes' reason for the first workload that is not ready. It returns an error if a Job has failed.
-func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	c, err := p.API.Open(ctx, env)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -102,13 +104,13 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
 	case err != nil:
 		return kubeapi.RetryProbe(ctx, err)
 	case r.Failed:
-		return "", errors.New(r.Why)
+		return r.Why, errors.New(r.Why.Message)
 	}
 	return r.Why, nil
 }
 
 // Escalation only gives advice, because the workloads are the user's.
-func (p Ready) Escalation(string) resource.Escalation {
+func (p Ready) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: fmt.Sprintf("Check the values of chart %s, or raise its timeout. For details, "+
 		"run: kubectl --namespace %s get pods,events", p.Name, p.Namespace)}
 }
@@ -135,9 +137,9 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 		g.Go(func() error {
 			found, err := e.check(ctx, env, c)
 			if err != nil {
-				found.phase, found.Why = application.Unknown, kube.OneLine(err.Error())
+				found.phase, found.Why.Message = application.Unknown, kube.OneLine(err.Error())
 			}
-			states[i] = application.State{Name: e.Name, Phase: found.phase, Why: found.Why}
+			states[i] = application.State{Name: e.Name, Phase: found.phase, Why: found.Why.Message}
 			return nil
 		})
 	}

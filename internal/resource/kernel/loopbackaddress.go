@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -51,14 +52,15 @@ func (a LoopbackAddress) Apply(ctx context.Context, env *resource.Env, _ resourc
 }
 
 // Escalation refers to the resource of the same name.
-func (a LoopbackAddress) Escalation(string) resource.Escalation {
+func (a LoopbackAddress) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Action: "add the address again"}
 }
 
 // Check reports a missing address.
-func (a LoopbackAddress) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (a LoopbackAddress) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	if o, err := a.Observe(ctx, env); err != nil || o.State != resource.Absent {
-		return "", err
+		return condition.Condition{}, err
 	}
-	return fmt.Sprintf("%s is active, but %s was deleted from lo", a.Unit, a.Address), nil
+	return condition.Newf(condition.AddressDeleted, a.Unit,
+		"%s is active, but %s was deleted from lo", a.Unit, a.Address), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -34,7 +35,7 @@ func (p RootCAPublished) ID() resource.ID {
 func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
 
 // Check ignores terminating namespaces, in which nothing is published.
-func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	c, err := p.API.Open(ctx, env)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -56,7 +57,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 		return kubeapi.RetryProbe(ctx, err)
 	}
 	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	why := fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
 		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, kubeapi.MaxNames))
@@ -64,11 +65,11 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 	if r := c.CreationRefusal(ctx, first); r != nil {
 		why += "; it is rejected by " + r.String()
 	}
-	return why, nil
+	return condition.New(condition.NotReady, rootCAName, why), nil
 }
 
 // Escalation returns advice, because only the controller manager publishes the CA bundle.
-func (p RootCAPublished) Escalation(string) resource.Escalation {
+func (p RootCAPublished) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: "Check that a controller manager leads, and that no webhook rejects its " +
 		`updates of the ConfigMap kube-root-ca.crt; "kubewright status" reports both`}
 }

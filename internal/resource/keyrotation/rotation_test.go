@@ -93,7 +93,7 @@ func TestRootCAPublished(t *testing.T) {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: %s}, data: {ca.crt: %q}}",
 			c[0], c[1]))
 		why, err := keyrotation.RootCAPublished{API: api, Certificates: old + current}.Check(t.Context(), env)
-		if err != nil || (why == "") != (i == 2) {
+		if err != nil || !why.Failed() != (i == 2) {
 			t.Errorf("%d: %q, %v", i, why, err)
 		}
 	}

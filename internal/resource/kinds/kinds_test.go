@@ -197,3 +197,20 @@ func TestRemembered(t *testing.T) {
 		}
 	}
 }
+
+// Hosts store these probes for certificate renewal, and a different encoding would also rewrite that file.
+func TestStoredProbesKeepTheirEncoding(t *testing.T) {
+	for kind, spec := range map[string]string{
+		"http-answers": `{"name":"kube-apiserver","url":"https://10.0.0.11:6443/readyz","ca":"/ca.crt"}`,
+		"static-pod":   `{"name":"etcd","digest":"d","manifest":"/etcd.yaml"}`,
+		"unit-active":  `{"name":"kubelet.service"}`,
+	} {
+		p, err := kinds.DecodeProbe(resource.Encoded{Kind: kind, Spec: []byte(spec)})
+		if err != nil {
+			t.Fatalf("decoding %s: %v", kind, err)
+		}
+		if e, err := resource.EncodeProbe(p); err != nil || string(e.Spec) != spec {
+			t.Errorf("%s is encoded as %s, %v; want %s", kind, e.Spec, err, spec)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -59,11 +60,11 @@ func MarkTransient(err error) error {
 
 // RetryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
 // an API server or credentials may still become available.
-func RetryProbe(ctx context.Context, err error) (string, error) {
+func RetryProbe(ctx context.Context, err error) (condition.Condition, error) {
 	if ctx.Err() != nil {
-		return "", ctx.Err()
+		return condition.Condition{}, ctx.Err()
 	}
-	return err.Error(), nil
+	return condition.New(condition.NotChecked, "", err.Error()), nil
 }
 
 // MaxNames is the number of objects that a message names before it counts the rest.

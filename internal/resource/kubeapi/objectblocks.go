@@ -59,14 +59,14 @@ func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Uns
 	now time.Time) resource.Observed {
 	delay := c.Explain(ctx, "", now, kube.RefOf(live))
 	o := resource.Observed{State: resource.Present, Values: map[string]string{deletedValue: "soon", delayValue: delay}}
-	if status, _, _ := condition(live, "NamespaceDeletionDiscoveryFailure"); status != "True" {
+	if status, _, _ := conditionOf(live, "NamespaceDeletionDiscoveryFailure"); status != "True" {
 		return o
 	}
 	// The condition outlasts its cause by up to a minute. If the list fails, apply waits and quotes the condition.
 	services, _ := c.List(ctx, kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}, "")
 	var names []string
 	for _, s := range services {
-		if status, _, _ := condition(&s, "Available"); status == "False" && len(names) < MaxNames {
+		if status, _, _ := conditionOf(&s, "Available"); status == "False" && len(names) < MaxNames {
 			names = append(names, s.GetName())
 		}
 	}

@@ -114,7 +114,7 @@ func (u UserCertificate) waitSigned(
 // signedCertificate returns the issued certificate of a request, if any, or the reason why it will never be issued.
 func signedCertificate(request *unstructured.Unstructured) (certificate []byte, why string) {
 	for _, kind := range []string{"Denied", "Failed"} {
-		if status, reason, message := condition(request, kind); status == "True" {
+		if status, reason, message := conditionOf(request, kind); status == "True" {
 			return nil, resource.WithReason(reason, message)
 		}
 	}
@@ -129,8 +129,8 @@ func signedCertificate(request *unstructured.Unstructured) (certificate []byte, 
 	return certificate, ""
 }
 
-// condition returns an object's condition of the given type. The status is empty if there is no such condition.
-func condition(u *unstructured.Unstructured, kind string) (status, reason, message string) {
+// conditionOf returns an object's condition of the given type. The status is empty if there is no such condition.
+func conditionOf(u *unstructured.Unstructured, kind string) (status, reason, message string) {
 	list, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 	for _, item := range list {
 		c, _ := item.(map[string]any)

@@ -1,6 +1,7 @@
 package kubenode
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -28,7 +30,7 @@ type CriticalPodsRun struct {
 func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-pods", Name: p.Node} }
 
 // Check examines the node's node-critical DaemonSet Pods that use the host network and do not mount a runtime's paths.
-func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	c, err := AsKubelet(limited, env, p.API, p.Node)
@@ -48,14 +50,16 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 				continue
 			}
 			why := fmt.Sprintf("Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
-			if w := kube.Waiting(s); w.Failed() {
+			w := kube.Waiting(s)
+			if w.Failed() {
 				why += ": " + w.Message
 			}
 			// A kubelet may not read events, so only the node's conditions can be quoted.
-			return c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Node)), nil
+			why = c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Node))
+			return condition.New(cmp.Or(w.Reason, condition.NotReady), "Pod "+kube.NameOf(pod), why), nil
 		}
 	}
-	return "", nil
+	return condition.Condition{}, nil
 }
 
 func critical(pod *corev1.Pod) bool {

@@ -24,7 +24,7 @@ metadata: {namespace: a, name: net, ownerReferences: [{kind: DaemonSet, name: d,
 spec: {nodeName: m1, hostNetwork: true, priorityClassName: %s, volumes: [{name: v, hostPath: {path: %s}}]},
 status: {containerStatuses: [{%s}]}}`, c.priority, c.mounts, c.status))
 		got, err := kubenode.CriticalPodsRun{API: api, Node: "m1", Runtime: "containerd"}.Check(t.Context(), env)
-		if err != nil || got != c.want {
+		if err != nil || got.Message != c.want {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
 	}

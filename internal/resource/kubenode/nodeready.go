@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -22,7 +23,7 @@ func (p Ready) ID() resource.ID { return resource.ID{Kind: "node-ready", Name: p
 
 // Check reads the node. If it is not Ready, the reason is what its kubelet reported, or that the kubelet reports
 // nothing.
-func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	c, err := p.API.Open(limited, env)
@@ -31,17 +32,19 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
 	}
 	node, err := c.Node(limited, p.Name, kube.Current)
 	if kube.IsNotFound(err) {
-		return fmt.Sprintf("the kubelet of %s has not registered its node", p.Name), nil
+		return condition.Newf(condition.NodeUnregistered, p.Name,
+			"the kubelet of %s has not registered its node", p.Name), nil
 	}
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
 	ready, why := nodeReady(node)
 	if ready {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	why = fmt.Sprintf("node %s is not ready: %s", p.Name, why)
-	return c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Name)), nil
+	return condition.New(condition.NotReady, p.Name,
+		c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Name))), nil
 }
 
 // nodeReady reports whether a node is Ready, and if not, why.

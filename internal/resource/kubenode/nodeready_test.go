@@ -29,24 +29,24 @@ func TestNodeReady(t *testing.T) {
 		if c.node != "" {
 			a.Put(c.node)
 		}
-		if why, err := p.Check(t.Context(), env); err != nil || why != c.why {
+		if why, err := p.Check(t.Context(), env); err != nil || why.Message != c.why {
 			t.Errorf("%s: %q, %v", c.node, why, err)
 		}
 	}
 	a.SetFailure(func(*http.Request) *kubetest.Failure {
 		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
 	})
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no leader") {
+	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no leader") {
 		t.Errorf("got %q, %v", why, err)
 	}
 	a.Close()
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no API server is ready") {
+	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no API server is ready") {
 		t.Errorf("got %q, %v", why, err)
 	}
 	if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
 		t.Fatal(err)
 	}
-	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "admin.conf") {
+	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "admin.conf") {
 		t.Errorf("without credentials: got %q, %v", why, err)
 	}
 }

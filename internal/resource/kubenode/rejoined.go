@@ -14,6 +14,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -33,13 +34,13 @@ type Rejoined struct {
 // ID is named after the node.
 func (p Rejoined) ID() resource.ID { return resource.ID{Kind: "node-rejoined", Name: p.Node} }
 
-// Escalation implements resource.Remediable.
-func (p Rejoined) Escalation(string) resource.Escalation {
+// Escalation returns advice.
+func (p Rejoined) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: fmt.Sprintf(`Run "kubectl describe node %s" and "kubewright doctor"`, p.Node)}
 }
 
 // Check uses the kubelet's credentials.
-func (p Rejoined) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Rejoined) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	why, err := p.check(limited, env)
@@ -49,31 +50,31 @@ func (p Rejoined) Check(ctx context.Context, env *resource.Env) (string, error) 
 	return why, nil
 }
 
-func (p Rejoined) check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	boot, err := resource.KernelBootID(env)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	c, err := AsKubelet(ctx, env, p.API, p.Node)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	node, err := c.Node(ctx, p.Node, kube.Current)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	if node.Status.NodeInfo.BootID != boot {
-		return "the kubelet has not reported since the reboot", nil
+		return condition.New(condition.NotReady, p.Node, "the kubelet has not reported since the reboot"), nil
 	}
 	if ready, why := nodeReady(node); !ready {
-		return fmt.Sprintf("node %s is not ready: %s", p.Node, why), nil
+		return condition.Newf(condition.NotReady, p.Node, "node %s is not ready: %s", p.Node, why), nil
 	}
 	pods, err := c.PodsOn(ctx, p.Node)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	if why := p.checkPods(ctx, env, pods); why != "" {
-		return why, nil
+		return condition.New(condition.NotReady, p.Node, why), nil
 	}
 	return p.checkService(ctx), nil
 }
@@ -120,16 +121,17 @@ func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string 
 }
 
 // checkService connects to the Service. A host without a default route cannot do that, although its Pods can.
-func (p Rejoined) checkService(ctx context.Context) string {
+func (p Rejoined) checkService(ctx context.Context) condition.Condition {
 	if p.Service == "" {
-		return ""
+		return condition.Condition{}
 	}
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Service)
 	switch {
 	case err == nil:
 		_ = conn.Close() // nothing was sent
 	case !errors.Is(err, syscall.ENETUNREACH):
-		return fmt.Sprintf("Services do not work on the node: %v", err)
+		return condition.Newf(condition.ServicesUnreachable, p.Node,
+			"Services do not work on the node: %v", err)
 	}
-	return ""
+	return condition.Condition{}
 }

@@ -226,9 +226,7 @@ func (a applier) awaitReady(ctx context.Context, objects []kube.Ref) error {
 	if len(p.Objects) == 0 {
 		return nil
 	}
-	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(ctx context.Context) (string, error) {
-		return p.Check(ctx, a.env)
-	})
+	why, err := resource.Await(ctx, a.env, retryInterval, a.Wait, p)
 	if why != "" {
 		return fmt.Errorf("not ready after %s: %s", a.Wait, why)
 	}

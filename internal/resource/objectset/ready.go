@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -46,7 +47,7 @@ func (p Ready) Follows() resource.ID { return Entry{Name: p.Entry}.ID() }
 func (p Ready) Takes() time.Duration { return p.Wait }
 
 // Check names an object that is not ready. A failed Job is an error.
-func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	c, err := p.API.Open(limited, env)
@@ -58,13 +59,13 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (string, error) {
 	case err != nil:
 		return kubeapi.RetryProbe(ctx, err)
 	case r.Failed:
-		return "", errors.New(r.Why + ". To run the Job again, delete it with kubectl")
+		return r.Why, errors.New(r.Why.Message + ". To run the Job again, delete it with kubectl")
 	}
 	return r.Why, nil
 }
 
 // Escalation gives advice, because Kubewright never restarts a user's workloads.
-func (p Ready) Escalation(string) resource.Escalation {
+func (p Ready) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: "Correct manifest " + p.Entry + ", or raise its timeout if it is only slow"}
 }
 
@@ -109,8 +110,8 @@ func stateOf(ctx context.Context, env *resource.Env, c *kube.Client, entry strin
 	switch {
 	case err != nil:
 		return state(application.Unknown, err.Error())
-	case ready.Why != "":
-		return state(application.NotReady, ready.Why)
+	case ready.Why.Failed():
+		return state(application.NotReady, ready.Why.Message)
 	}
 	return state(application.Ready, "")
 }

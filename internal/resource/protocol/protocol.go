@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -118,7 +119,7 @@ type CheckRequest struct {
 
 // CheckReply gives the reason for each failing probe.
 type CheckReply struct {
-	Unhealthy map[string]string `json:"unwell,omitempty"`
+	Unhealthy condition.Set `json:"unwell,omitempty"`
 	// Hopeless lists the probes whose failure cannot be fixed by waiting.
 	Hopeless []string `json:"hopeless,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -123,22 +124,22 @@ func (Booted) ID() resource.ID { return resource.ID{Kind: "booted", Name: "host"
 // Takes implements resource.Slow.
 func (p Booted) Takes() time.Duration { return p.Timeout }
 
-// Escalation implements resource.Remediable.
-func (Booted) Escalation(string) resource.Escalation {
+// Escalation returns advice.
+func (Booted) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Advice: `Run "systemctl list-jobs" on the host to see what delays its shutdown`}
 }
 
 // Check compares the boot IDs. It returns an error if the host is not even shutting down.
-func (p Booted) Check(_ context.Context, env *resource.Env) (string, error) {
+func (p Booted) Check(_ context.Context, env *resource.Env) (condition.Condition, error) {
 	boot, err := resource.BootID(env)
 	switch {
 	case err != nil:
-		return err.Error(), nil
+		return condition.New(condition.NotChecked, "", err.Error()), nil
 	case boot != p.BootID:
-		return "", nil
+		return condition.Condition{}, nil
 	case UnderWay(env):
-		return "the host is shutting down", nil
+		return condition.New(condition.NotReady, "", "the host is shutting down"), nil
 	}
-	return "", errors.New(`the host has not rebooted and is not shutting down; check "systemctl list-jobs" and ` +
-		`"systemd-inhibit --list" on it`)
+	return condition.Condition{}, errors.New(`the host has not rebooted and is not shutting down; check ` +
+		`"systemctl list-jobs" and "systemd-inhibit --list" on it`)
 }

@@ -51,13 +51,13 @@ func TestRebootsOnce(t *testing.T) {
 	}
 	resourcetest.Settled(t, r, env)
 	resourcetest.Settled(t, r, env) // while the host shuts down
-	if why, err := booted.Check(t.Context(), env); why == "" || err != nil {
+	if why, err := booted.Check(t.Context(), env); !why.Failed() || err != nil {
 		t.Errorf("during the shutdown: %q, %v", why, err)
 	}
 	m.Reboot()
 	resourcetest.WriteFile(t, env, bootFile, "second\n")
 	resourcetest.Settled(t, r, env)
-	if why, err := booted.Check(t.Context(), env); why != "" || err != nil {
+	if why, err := booted.Check(t.Context(), env); why.Failed() || err != nil {
 		t.Errorf("after the boot: %q, %v", why, err)
 	}
 	want := []string{"stop " + facts.BalancerUnit, "stop " + facts.AddressUnit, "stop kubelet.service",

@@ -8,6 +8,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -49,7 +50,7 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 			removed = slices.Contains(c.Args, "rmp") && slices.Contains(c.Args, "p")
 			return resource.Output{}, nil
 		})
-		fix := staticpod.Runs{Name: "server"}.Escalation("container server of server exited").Fix
+		fix := staticpod.Runs{Name: "server"}.Escalation(condition.Condition{Reason: condition.Crashed}).Fix
 		if err := resource.Ensure(t.Context(), env, fix); err != nil || removed != c.removed {
 			t.Errorf("%s: the sandbox was removed: %t, %v", name, removed, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -66,7 +67,7 @@ func (r HungPodRestarted) silent(ctx context.Context, env *resource.Env) bool {
 	}
 	for range silentAttempts {
 		why, _ := systemd.HTTPAnswers{Name: r.Name, URL: r.URL, SelfSigned: true}.Check(ctx, env)
-		if !systemd.Silent(why) {
+		if why.Reason != condition.NoResponse {
 			return false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -22,7 +23,7 @@ type Found struct {
 	Image string `json:"image,omitempty"`
 	// Unhealthy explains why the Pod is not running with this manifest, including its last log lines. It is empty for a
 	// healthy Pod.
-	Unhealthy string `json:"unwell,omitempty"`
+	Unhealthy condition.Condition `json:"unwell,omitzero"`
 	// File is the manifest's file name.
 	File string `json:"file"`
 	// None is true if the file does not define a Pod. Name is then derived from the file name.
@@ -53,7 +54,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 		p := Found{Name: strings.TrimSuffix(name, ".yaml"), File: name}
 		pod := readStaticPod(env, path.Join(Dir, name))
 		if pod == nil {
-			p.Unhealthy, p.None = name+" is not a Pod manifest", true
+			p.Unhealthy, p.None = condition.New(condition.NotStarted, p.Name, name+" is not a Pod manifest"), true
 			found = append(found, p)
 			continue
 		}

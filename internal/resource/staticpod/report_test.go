@@ -6,6 +6,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -40,11 +41,13 @@ func TestStaticPodsReport(t *testing.T) {
 	})
 	got, err := report.Look(t.Context(), env)
 	want := []staticpod.Found{
-		{Name: "broken", Unhealthy: "broken.yaml is not a Pod manifest", File: "broken.yaml", None: true},
+		{Name: "broken", Unhealthy: condition.New(condition.NotStarted, "broken", "broken.yaml is not a Pod manifest"),
+			File: "broken.yaml", None: true},
 		{Name: "kube-scheduler", Image: "old", File: "kube-scheduler-old.json", Copy: true, Ours: true},
 		{Name: "kube-scheduler", Image: "registry.k8s.io/kube-scheduler:v1.37.1", File: "kube-scheduler.yaml"},
 		{Name: "proxy", Image: "p", File: "proxy.yaml",
-			Unhealthy: `the kubelet has not started proxy; see "journalctl -u kubelet"`},
+			Unhealthy: condition.New(condition.NotStarted, "proxy",
+				`the kubelet has not started proxy; see "journalctl -u kubelet"`)},
 		{Name: "proxy", Image: "p", File: "proxy.yaml.bak", Copy: true},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {

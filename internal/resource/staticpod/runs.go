@@ -10,6 +10,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -27,23 +28,19 @@ type Runs struct {
 	Manifest string `json:"manifest"`
 }
 
-// MaybeNoImage is the hint reported for a static Pod without containers. A caller that knows that an image is missing
-// uses it to recognize the failures that the missing image explains.
-const MaybeNoImage = "its image may be missing; see \"journalctl -u kubelet\""
-
 // ID identifies the check by the Pod's name.
 func (p Runs) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
 // Escalation restarts a suspended container, or makes the kubelet start the Pod. The kubelet already restarts a
 // container that crashes, so that needs the user.
-func (p Runs) Escalation(why string) resource.Escalation {
-	switch {
-	case why == p.Name+" "+resource.SuspendedReason:
+func (p Runs) Escalation(c condition.Condition) resource.Escalation {
+	switch c.Reason {
+	case condition.Suspended:
 		return RestartHung(p.Name, "")
-	case strings.HasSuffix(why, MaybeNoImage):
+	case condition.NoContainers:
 		return resource.Escalation{Action: "load any missing image"}
-	case strings.HasPrefix(why, "container "):
-		return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + resource.SeePlan,
+	case condition.Crashed, condition.Starting:
+		return resource.Escalation{Advice: "Correct the error that keeps it from starting", SeePlan: true,
 			Fix: BackOffEnded{Name: p.Name}, After: 10 * time.Second, Routine: true}
 	}
 	// When the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have exited.
@@ -55,25 +52,27 @@ func (p Runs) Escalation(why string) resource.Escalation {
 func (p Runs) Follows() resource.ID { return resource.ID{Kind: "file", Name: p.Manifest} }
 
 // Check queries the container runtime.
-func (p Runs) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Runs) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	why, err := p.check(limited, env)
 	switch {
 	case ctx.Err() != nil:
-		return "", ctx.Err()
+		return condition.Condition{}, ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("the container runtime did not respond within %v to a status query for %s", resource.AnswerTime, p.Name), nil
+		return condition.Newf(condition.RuntimeDown, p.Name,
+			"the container runtime did not respond within %v to a status query for %s",
+			resource.AnswerTime, p.Name), nil
 	case err != nil:
-		return err.Error(), nil
+		return condition.New(condition.RuntimeDown, p.Name, err.Error()), nil
 	}
 	return why, nil
 }
 
-func (p Runs) check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Runs) check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	pods, err := resource.StaticPods(ctx, env, p.Name)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	old := false
 	var now *cri.PodSandbox
@@ -88,11 +87,13 @@ func (p Runs) check(ctx context.Context, env *resource.Env) (string, error) {
 	}
 	switch {
 	case now == nil && old:
-		return p.Name + " is still running with an older manifest", nil
+		return condition.New(condition.NotStarted, p.Name, p.Name+" is still running with an older manifest"), nil
 	case now == nil:
-		return fmt.Sprintf("the kubelet has not started %s; see \"journalctl -u kubelet\"", p.Name), nil
+		return condition.Newf(condition.NotStarted, p.Name,
+			"the kubelet has not started %s; see \"journalctl -u kubelet\"", p.Name), nil
 	case now.GetState() != cri.PodSandboxState_SANDBOX_READY:
-		return fmt.Sprintf("the %s Pod stopped, and the kubelet has not restarted it", p.Name), nil
+		return condition.Newf(condition.NotStarted, p.Name,
+			"the %s Pod stopped, and the kubelet has not restarted it", p.Name), nil
 	}
 	return p.checkContainers(ctx, env, now.GetId())
 }
@@ -100,10 +101,11 @@ func (p Runs) check(ctx context.Context, env *resource.Env) (string, error) {
 // checkContainers checks the containers of a sandbox. The latest attempt of each must be running. If it is not the
 // first attempt in this sandbox, it must also have run for longer than the restart back-off. A reboot creates a new
 // sandbox.
-func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string) (string, error) {
+func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string,
+) (condition.Condition, error) {
 	list, err := env.CRI.Containers(ctx, pod)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	// Sort by name, with the newest attempt first.
 	slices.SortFunc(list, func(a, b *cri.Container) int {
@@ -111,7 +113,8 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(y.GetAttempt(), x.GetAttempt()))
 	})
 	if len(list) == 0 {
-		return fmt.Sprintf("no container of %s has started yet; %s", p.Name, MaybeNoImage), nil
+		return condition.Newf(condition.NoContainers, p.Name,
+			"no container of %s has started yet; its image may be missing; see \"journalctl -u kubelet\"", p.Name), nil
 	}
 	for i, c := range list {
 		name := c.GetMetadata().GetName()
@@ -128,21 +131,22 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 		case c.GetState() == cri.ContainerState_CONTAINER_EXITED:
 			return p.describeExit(ctx, env, c, ""), nil
 		case running && suspended(env, c.GetId()):
-			return p.Name + " " + resource.SuspendedReason, nil
+			return resource.Suspension(p.Name), nil
 		case running && (before == nil || age < 0 || age > systemd.CrashPause):
 			// healthy; a negative age only means that the clock was set back
 		case before != nil:
 			return p.describeExit(ctx, env, before, ", and has just been restarted"), nil
 		default:
-			return fmt.Sprintf("container %s of %s is starting", name, p.Name), nil
+			return condition.Newf(condition.Starting, p.Name, "container %s of %s is starting", name, p.Name), nil
 		}
 	}
-	return "", nil
+	return condition.Condition{}, nil
 }
 
 // describeExit describes how a container exited, followed by since and the last log lines. Details that are unavailable
 // are omitted.
-func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Container, since string) string {
+func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Container, since string,
+) condition.Condition {
 	why := fmt.Sprintf("container %s of %s exited", c.GetMetadata().GetName(), p.Name)
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err == nil {
@@ -160,5 +164,5 @@ func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Contai
 			why += ": " + strings.Join(said, " | ")
 		}
 	}
-	return why
+	return condition.New(condition.Crashed, p.Name, why).WithExitCode(int(status.GetExitCode()))
 }

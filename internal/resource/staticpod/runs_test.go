@@ -103,7 +103,7 @@ func TestStaticPodRuns(t *testing.T) {
 					"c4": {ExitCode: 137, Reason: "OOMKilled", LogPath: "/var/log/pods/etcd/9.log"},
 				}})
 			if why, err := (staticpod.Runs{Name: "etcd", Digest: "now"}).Check(
-				t.Context(), env); err != nil || why != c.why {
+				t.Context(), env); err != nil || why.Message != c.why {
 				t.Errorf("got %q, %v; want %q", why, err, c.why)
 			}
 		})

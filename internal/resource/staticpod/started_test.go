@@ -9,6 +9,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -52,7 +53,7 @@ func TestStaticPodStarted(t *testing.T) {
 				env := m.Env(nil)
 				m.DeclareUnit("kubelet.service", true, true)
 				m.SetRuntime(c.is)
-				p := runs.Escalation("").Fix
+				p := runs.Escalation(condition.Condition{}).Fix
 				differs := func() bool {
 					t.Helper()
 					o, err := p.Observe(t.Context(), env)

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -22,30 +23,31 @@ func (p Activates) ID() resource.ID { return resource.ID{Kind: "unit-activates",
 func (p Activates) service() string { return strings.TrimSuffix(p.Name, path.Ext(p.Name)) + ".service" }
 
 // Escalation refers to the unit's own resources.
-func (p Activates) Escalation(string) resource.Escalation {
+func (p Activates) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Action: "enable it and do any overdue work", Advice: "a failed run is retried"}
 }
 
 // Check queries systemd.
-func (p Activates) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Activates) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("querying systemd for %s: %w", p.Name, err)
+		return condition.Condition{}, fmt.Errorf("querying systemd for %s: %w", p.Name, err)
 	case !u.Runs():
-		return p.Name + " is not active", nil
+		return condition.New(condition.Inactive, p.Name, p.Name+" is not active"), nil
 	case !u.MayStart():
-		return p.Name + " is not enabled and will not start after a reboot", nil
+		return condition.New(condition.Inactive, p.Name,
+			p.Name+" is not enabled and will not start after a reboot"), nil
 	}
 	if u, err = env.Systemd.Unit(ctx, p.service()); err != nil {
-		return "", fmt.Errorf("querying systemd for %s: %w", p.service(), err)
+		return condition.Condition{}, fmt.Errorf("querying systemd for %s: %w", p.service(), err)
 	}
 	if u.Active != "failed" {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	why := "the last run of " + p.service() + " failed"
 	if said := FailureLog(ctx, env.Systemd, p.service()); len(said) > 0 {
 		why += ": " + said[len(said)-1]
 	}
-	return why, nil
+	return condition.New(condition.Crashed, p.Name, why), nil
 }

@@ -1,12 +1,14 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -21,36 +23,36 @@ func (p UnitActive) ID() resource.ID { return resource.ID{Kind: "unit-active", N
 
 // Escalation restarts a suspended unit. The Unit resource starts a stopped one. systemd already restarts a unit that
 // crashes, so that needs the user.
-func (p UnitActive) Escalation(why string) resource.Escalation {
-	if advice := editAdvice(p.Name, why); advice != "" {
-		return resource.Escalation{Advice: advice}
-	}
-	switch suspended := strings.HasPrefix(why, p.Name+" "+resource.SuspendedReason); {
-	case suspended && p.Name == facts.DockerUnit: // a restart of the user's Docker may stop all containers
+func (p UnitActive) Escalation(c condition.Condition) resource.Escalation {
+	switch {
+	case c.Reason == condition.WrongFlag:
+		return resource.Escalation{Advice: "Remove or correct " + strings.Join(c.Peers(), " in ") + " on the host " +
+			`(and in its source, if "files" in the cluster file supplies it), then run "systemctl daemon-reload; ` +
+			"systemctl restart " + p.Name + `"`}
+	case c.Reason == condition.Suspended && p.Name == facts.DockerUnit: // a restart may stop all the user's containers
 		return resource.Escalation{Advice: `Resume it with "systemctl kill --signal=CONT ` + p.Name + `" or ` +
 			`"systemctl thaw ` + p.Name + `" on the host`}
-	case suspended:
+	case c.Reason == condition.Suspended:
 		return Restart(p.Name)
-	case !strings.HasPrefix(why, p.Name+" is activating") && !strings.HasPrefix(why, p.Name+" is crash-looping"):
+	case c.Reason != condition.Crashed:
 		return resource.Escalation{Action: "start " + p.Name, Advice: seeJournal(p.Name)}
-	case strings.Contains(why, foreignMark):
-		return resource.Escalation{Advice: "Check the settings in those files; " + seeJournal(p.Name) + ", and " +
-			resource.SeePlan}
+	case c.Peer != "":
+		return resource.Escalation{Advice: "Check the settings in those files; " + seeJournal(p.Name), SeePlan: true}
 	}
-	return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + seeJournal(p.Name) +
-		", and " + resource.SeePlan}
+	return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + seeJournal(p.Name),
+		SeePlan: true}
 }
 
 // Check reports an unhealthy unit with its state, how often it has exited, and its last log lines. A unit that systemd
 // restarted counts as healthy once it has run for longer than CrashPause. A flag that a user passes to the unit and
 // that its program does not know is an error, because waiting cannot help.
-func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("querying systemd for %s: %w", p.Name, err)
+		return condition.Condition{}, fmt.Errorf("querying systemd for %s: %w", p.Name, err)
 	case u.Load == "not-found":
-		return "", fmt.Errorf("systemd unit %s not found", p.Name)
+		return condition.Condition{}, fmt.Errorf("systemd unit %s not found", p.Name)
 	}
 	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
 	var s resource.ServiceState
@@ -58,26 +60,31 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 		s, _ = env.Systemd.Service(ctx, p.Name) // on error, report only the state
 	}
 	if active && suspended(env, u, s) {
-		return p.Name + " " + resource.SuspendedReason, nil
+		return resource.Suspension(p.Name), nil
 	}
 	// A negative age only means that the clock was set back.
 	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	why := p.Name + " is " + u.Active
 	switch {
 	case active && s.Restarts == 0:
-		return "", nil
+		return condition.Condition{}, nil
 	case active:
 		why = fmt.Sprintf("%s is crash-looping (restart count %d) and has just been restarted", p.Name, s.Restarts)
 	case s.Code != 0:
 		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
 	}
-	cause, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
-	if why = resource.WithReason(why, cause); certain {
-		return "", errors.New(why)
+	reason := condition.Inactive
+	if active || u.Active == "activating" {
+		reason = condition.Crashed
 	}
-	return why, nil
+	c, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
+	c.Reason, c.Message = cmp.Or(c.Reason, reason), resource.WithReason(why, c.Message)
+	if certain {
+		return c, errors.New(c.Message)
+	}
+	return c.WithExitCode(int(s.Code)), nil
 }
 
 // FailureLog returns the lines at the end of a unit's log that explain why it exited. It returns nil if the log is

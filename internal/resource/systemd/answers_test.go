@@ -32,7 +32,7 @@ func TestAnswers(t *testing.T) {
 			return c.out, nil
 		})
 		why, err := systemd.Answers{Name: "it", Command: []string{"ask", "a", "b"}}.Check(t.Context(), m.Env(nil))
-		if err != nil || why != c.why {
+		if err != nil || why.Message != c.why {
 			t.Errorf("%s: %q, %v", c.name, why, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestAnswersInTime(t *testing.T) {
 			return resource.Output{}, ctx.Err()
 		})
 		p := systemd.Answers{Name: "it", Command: []string{"ask"}}
-		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it did not respond within 5s" {
+		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why.Message != "it did not respond within 5s" {
 			t.Errorf("got %q, %v", why, err)
 		}
 		ended, cancel := context.WithCancel(t.Context())
@@ -68,7 +68,7 @@ func TestAnswersIfInstalled(t *testing.T) {
 		}
 		p := systemd.Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
 		got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)})
-		if got != want || err != nil {
+		if got.Message != want || err != nil {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -66,20 +67,15 @@ func generated(file, content string) bool {
 
 var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
 
-// The parts of a probe's reason that introduce foreign files.
-const (
-	blamedMark  = " is set in "
-	foreignMark = "; it also reads settings from "
-)
-
-// blame returns a suffix for the reason why a unit fails. It names the foreign file that sets a flag mentioned in the
-// log, or else all foreign files. The result certain is true if the program does not know that flag.
-func blame(files []foreignFile, log []string) (suffix string, certain bool) {
+// blame names the foreign file that sets a flag mentioned in a failing unit's log, with the reason WrongFlag, or else
+// all foreign files, without a reason. The result certain is true if the program does not know that flag.
+func blame(files []foreignFile, log []string) (c condition.Condition, certain bool) {
 	for _, line := range slices.Backward(log) {
 		for _, flag := range flagPattern.FindAllString(line, -1) {
 			for _, f := range files {
 				if slices.Contains(flagPattern.FindAllString(strings.Join(f.settings, " "), -1), flag) {
-					return "; " + flag + blamedMark + f.path, strings.Contains(line, "unknown flag: "+flag)
+					c.Reason, c.Message = condition.WrongFlag, flag+" is set in "+f.path
+					return c.WithPeers(flag, f.path), strings.Contains(line, "unknown flag: "+flag)
 				}
 			}
 		}
@@ -88,29 +84,20 @@ func blame(files []foreignFile, log []string) (suffix string, certain bool) {
 	for _, f := range files {
 		paths = append(paths, f.path)
 	}
-	if len(paths) == 0 {
-		return "", false
+	if len(paths) > 0 {
+		c.Message = "it also reads settings from " + words.Join(paths, 5)
 	}
-	return foreignMark + words.Join(paths, 5), false
+	return c.WithPeers(paths...), false
 }
 
 // explainFailure returns the decisive lines of a failing unit's log, followed by the foreign files that may cause the
 // failure. The result certain is true if the unit cannot start until the user edits such a file.
-func explainFailure(env *resource.Env, unit string, log []string) (text string, certain bool) {
-	suffix, certain := blame(foreignFiles(env, unit), log)
-	return strings.TrimPrefix(strings.Join(log, " | ")+suffix, "; "), certain
-}
-
-// editAdvice returns the advice for a failure that explainFailure traced to a flag in a foreign file, or else "".
-func editAdvice(unit, why string) string {
-	i := strings.LastIndex(why, blamedMark+"/")
-	if i < 0 {
-		return ""
+func explainFailure(env *resource.Env, unit string, log []string) (c condition.Condition, certain bool) {
+	c, certain = blame(foreignFiles(env, unit), log)
+	lines := strings.Join(log, " | ")
+	c.Subject, c.Cause = unit, condition.CauseOf(lines)
+	if lines != "" && c.Message != "" {
+		lines += "; "
 	}
-	flag := why[strings.LastIndex(why[:i], " ")+1 : i]
-	if !strings.HasPrefix(flag, "--") {
-		return ""
-	}
-	return "Remove or correct " + flag + " in " + why[i+len(blamedMark):] + " on the host (and in its source, if " +
-		`"files" in the cluster file supplies it), then run "systemctl daemon-reload; systemctl restart ` + unit + `"`
+	return c.Prefixed(lines), certain
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -47,42 +48,43 @@ func (p HTTPAnswers) ID() resource.ID { return resource.ID{Kind: "http-answers",
 
 // Check sends one request over a new connection and waits at most 3 s. For an unhealthy server, it reports the HTTP
 // status and the server's failing checks.
-func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	t := &http.Transport{DisableKeepAlives: true}
 	if p.SelfSigned {
 		t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	} else if p.CA != "" {
 		var err error
 		if t.TLSClientConfig, err = p.TLS(env); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Sprintf("cannot check %s yet: %v", p.Name, err), nil
+			return condition.Newf(condition.NotChecked, p.Name, "cannot check %s yet: %v", p.Name, err), nil
 		} else if err != nil {
-			return "", fmt.Errorf("cannot check %s: %w", p.Name, err)
+			return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
 	if err != nil {
-		return "", fmt.Errorf("cannot check %s: %w", p.Name, err)
+		return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)
 	}
 	answer, err := t.RoundTrip(r)
 	switch {
 	case ctx.Err() != nil:
-		return "", ctx.Err()
+		return condition.Condition{}, ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s did not respond within %v", p.Name, httpTimeout), nil
+		return condition.Newf(condition.NoResponse, p.Name,
+			"%s did not respond within %v", p.Name, httpTimeout), nil
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
 		}
-		return fmt.Sprintf("%s: %v", p.Name, err), nil
+		return condition.Newf(condition.ConnectionFailed, p.Name, "%s: %v", p.Name, err), nil
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode == http.StatusOK {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealthBody)) // on error, report only the status
-	return p.Name + ": " + kube.Unhealthy(answer.Status, said), nil
+	return condition.New(condition.NotReady, p.Name, p.Name+": "+kube.Unhealthy(answer.Status, said)), nil
 }
 
 // TLS returns the client TLS configuration for the server.

@@ -30,8 +30,8 @@ func TestHTTPAnswers(t *testing.T) {
 	p := systemd.HTTPAnswers{Name: "etcd", URL: s.URL + "/readyz", CA: "/pki/ca.crt"}
 	check := func(want string) {
 		t.Helper()
-		if why, err := p.Check(t.Context(), env); err != nil || (want == "") != (why == "") ||
-			!strings.Contains(why, want) {
+		if why, err := p.Check(t.Context(), env); err != nil || (want == "") != !why.Failed() ||
+			!strings.Contains(why.Message, want) {
 			t.Errorf("got %q, %v; want %q", why, err, want)
 		}
 	}

@@ -3,10 +3,10 @@ package systemd
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -18,9 +18,6 @@ func Restart(unit string) resource.Escalation {
 
 func seeJournal(unit string) string { return `"journalctl -u ` + unit + `" on the host shows the log` }
 
-// Silent reports whether a probe's reason says that a service did not respond in time.
-func Silent(why string) bool { return strings.Contains(why, " did not respond within ") }
-
 // Recovery holds the responses to a failing check of a server. It stays on the workstation.
 type Recovery struct {
 	// Restart is the escalation if the server itself is at fault.
@@ -31,11 +28,11 @@ type Recovery struct {
 }
 
 // Escalation returns the restart or the advice.
-func (r Recovery) Escalation(why string) resource.Escalation {
-	if r.Restart.Action != "" && (r.Advice == "" || Silent(why)) {
+func (r Recovery) Escalation(c condition.Condition) resource.Escalation {
+	if r.Restart.Action != "" && (r.Advice == "" || c.Reason == condition.NoResponse) {
 		return r.Restart
 	}
-	return resource.Escalation{Advice: r.Advice}
+	return resource.Escalation{Advice: r.Advice, SeePlan: true}
 }
 
 // Restarted restarts a service that hangs. It is an escalation, and never one of a step's resources. It leaves a

@@ -1,6 +1,7 @@
 package systemd_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +35,7 @@ func TestRestartOfHungUnits(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/proc/8/stat", "8 (a) "+c.child+" 7")
 		p := systemd.UnitActive{Name: unit}
 		why, err := p.Check(t.Context(), env)
-		if err != nil || (why != "") != c.fails || c.fails && p.Escalation(why).Fix == nil {
+		if err != nil || why.Failed() != c.fails || c.fails && p.Escalation(why).Fix == nil {
 			t.Errorf("%s: the probe reports %q, %v", name, why, err)
 		}
 		if err := resource.Ensure(t.Context(), env, systemd.Restarted{Name: unit}); err != nil ||
@@ -67,10 +68,8 @@ func TestForeignFilesAreNamed(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/etc/default/kubelet", c.flags)
 		p := systemd.UnitActive{Name: unit}
 		why, err := p.Check(t.Context(), env)
-		if err != nil {
-			why = err.Error()
-		}
-		if (err != nil) != c.certain || !strings.HasSuffix(why, c.reason) || strings.Contains(why, "secret") {
+		if (err != nil) != c.certain || !strings.HasSuffix(why.Message, c.reason) ||
+			strings.Contains(fmt.Sprintf("%#v %v", why, err), "secret") {
 			t.Errorf("%s: the probe reports %q, %v", name, why, err)
 		}
 		if remedy := p.Escalation(why).Remedy(); !strings.HasPrefix(remedy, c.advice) {

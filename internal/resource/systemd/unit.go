@@ -267,8 +267,10 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			start = sd.Restart // it is still starting with the old configuration
 		}
 		if err := start(ctx, u.Name); err != nil {
-			files, _ := blame(foreignFiles(env, u.Name), FailureLog(ctx, env.Systemd, u.Name))
-			return fmt.Errorf("%w%s", err, files)
+			if files, _ := blame(foreignFiles(env, u.Name), FailureLog(ctx, env.Systemd, u.Name)); files.Failed() {
+				return fmt.Errorf("%w; %s", err, files)
+			}
+			return err
 		}
 	case u.Active && again != nil:
 		if err := again(ctx, u.Name); err != nil {
@@ -363,7 +365,7 @@ func (u Unit) WhyNot(ctx context.Context, env *resource.Env) string {
 		return ""
 	}
 	why, _ := explainFailure(env, u.Name, FailureLog(ctx, env.Systemd, u.Name))
-	return why
+	return why.Message
 }
 
 // KubeletUnit is the conventional name of the kubelet's unit.

@@ -175,7 +175,7 @@ func TestUnitActive(t *testing.T) {
 			"a.service: Main process exited"}, "a.service is activating: no such policy"},
 	} {
 		m.SetUnit("a.service", c.active, c.log...)
-		if why, err := p.Check(t.Context(), env); err != nil || why != c.why {
+		if why, err := p.Check(t.Context(), env); err != nil || why.Message != c.why {
 			t.Errorf("%s: %q, %v", c.active, why, err)
 		}
 	}
@@ -189,7 +189,8 @@ func TestUnitThatCrashes(t *testing.T) {
 		m.DeclareUnit("a.service", true, true)
 		check := func(when, want string) {
 			t.Helper()
-			if why, err := (systemd.UnitActive{Name: "a.service"}).Check(t.Context(), env); err != nil || why != want {
+			if why, err := (systemd.UnitActive{Name: "a.service"}).Check(t.Context(), env); err != nil ||
+				why.Message != want {
 				t.Errorf("%s: %q, %v; want %q", when, why, err, want)
 			}
 		}

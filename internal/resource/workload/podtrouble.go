@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ type crash struct {
 // podTrouble returns the most informative reason why one of the Pods is not ready: "Pod coredns-7f9c-x2x on w1:
 // coredns: ImagePullBackOff: …". If a container of that Pod crashed, it also returns the container, whose log may have
 // details.
-func podTrouble(pods []*corev1.Pod) (trouble string, of crash) {
+func podTrouble(pods []*corev1.Pod) (trouble condition.Condition, of crash) {
 	best := 0
 	for _, p := range pods {
 		if kube.IsPodReady(p) || p.DeletionTimestamp != nil {
@@ -34,9 +35,17 @@ func podTrouble(pods []*corev1.Pod) (trouble string, of crash) {
 			continue
 		}
 		best, of = telling, crash{p.Name, crashed, false}
-		trouble = podOn(p) + ": " + why
+		trouble = condition.New(podFault(p), p.Name, podOn(p)+": "+why).WithPeers(p.Spec.NodeName)
 	}
 	return trouble, of
+}
+
+// podFault classifies a Pod that is not ready.
+func podFault(p *corev1.Pod) condition.Reason {
+	if kube.PodCondition(p, corev1.PodScheduled).Status == corev1.ConditionFalse {
+		return condition.Unschedulable
+	}
+	return cmp.Or(kube.FirstWaiting(p).Reason, condition.NotReady)
 }
 
 // podOn names a Pod and its node.
@@ -49,7 +58,7 @@ func podOn(p *corev1.Pod) string {
 
 // restartedPod describes a Pod with a container that crashed and has since run for no longer than the restart delay, so
 // that it may be crash-looping. A container that was stopped by a reboot does not count as crashed.
-func restartedPod(pods []*corev1.Pod, now time.Time) (trouble string, of crash) {
+func restartedPod(pods []*corev1.Pod, now time.Time) (trouble condition.Condition, of crash) {
 	for _, p := range pods {
 		for _, c := range p.Status.ContainerStatuses {
 			running, last := c.State.Running, c.LastTerminationState.Terminated
@@ -62,10 +71,12 @@ func restartedPod(pods []*corev1.Pod, now time.Time) (trouble string, of crash) 
 			if !said {
 				of = crash{p.Name, c.Name, true}
 			}
-			return fmt.Sprintf("%s: %s was restarted just now%s", podOn(p), c.Name, why), of
+			trouble = condition.Newf(condition.Crashed, p.Name, "%s: %s was restarted just now%s",
+				podOn(p), c.Name, why)
+			return trouble.WithPeers(p.Spec.NodeName), of
 		}
 	}
-	return "", of
+	return trouble, of
 }
 
 // Ranks of the reasons why a Pod is not ready, from least to most informative.

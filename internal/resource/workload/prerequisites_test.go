@@ -41,7 +41,7 @@ func TestRolloutAfterPrerequisites(t *testing.T) {
 			a.Put(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: m%d}, %s}", i, node))
 		}
 		r := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b", After: c.after}
-		if why, err := r.Check(t.Context(), env); err != nil || (why != "") != c.awaited {
+		if why, err := r.Check(t.Context(), env); err != nil || why.Failed() != c.awaited {
 			t.Errorf("%s: %q, %v", name, why, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -33,7 +35,7 @@ func Awaited(r kube.Ref) bool {
 // Readiness is the result of CheckReady.
 type Readiness struct {
 	// Why names an object that is not ready, with Kubernetes' reason. It is empty if all objects are ready.
-	Why string
+	Why condition.Condition
 	// Failed is set if waiting cannot help, because a Job has failed.
 	Failed bool
 }
@@ -60,8 +62,9 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 		}
 		for _, p := range pending {
 			why, err := p.explain(ctx, env, c)
-			if why != "" || err != nil {
-				return Readiness{Why: kube.OneLineOf(why, maxReason), Failed: p.failed}, err
+			if why.Failed() || err != nil {
+				why.Message = kube.OneLineOf(why.Message, maxReason)
+				return Readiness{Why: why, Failed: p.failed}, err
 			}
 		}
 	}
@@ -134,17 +137,18 @@ func hasCondition(u *unstructured.Unstructured, name string) bool {
 	})
 }
 
-// explain returns the reason why the object is not ready, or "" if it lacks only the Pods of dead nodes.
-func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.Client) (string, error) {
+// explain returns the reason why the object is not ready, or no fault if it lacks only the Pods of dead nodes.
+func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.Client) (condition.Condition, error) {
 	rollout, now := Rollout{Kind: p.ref.Kind, Namespace: p.ref.Namespace, Name: p.ref.Name}, env.Kernel.Now()
 	switch {
 	case p.live == nil:
-		return p.ref.String() + " does not exist", nil
+		return condition.New(condition.NotFound, p.ref.String(), p.ref.String()+" does not exist"), nil
 	case p.ref.Kind == crdKind:
-		return c.Explain(ctx, p.ref.String()+" is not established", now, p.ref), nil
+		return condition.New(condition.NotReady, p.ref.String(),
+			c.Explain(ctx, p.ref.String()+" is not established", now, p.ref)), nil
 	case p.ref.Kind != jobKind:
 		// The caches may still hold the previous revision, so a ready result needs confirmation.
-		if why, err := rollout.status(ctx, env, c, kube.Cached); why != "" || err != nil {
+		if why, err := rollout.status(ctx, env, c, kube.Cached); why.Failed() || err != nil {
 			return why, err
 		}
 		return rollout.status(ctx, env, c, kube.Current)
@@ -154,11 +158,13 @@ func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.C
 		why = p.ref.String() + " has failed"
 	}
 	pods, _ := workloadPods(ctx, c, kube.Cached, p.live) // the Pods only add detail
-	if trouble, crashed := podTrouble(pods); trouble != "" {
-		why += "; " + trouble + rollout.crashLog(ctx, c, crashed)
+	trouble, crashed := podTrouble(pods)
+	if trouble.Failed() {
+		why += "; " + trouble.Message + rollout.crashLog(ctx, c, crashed)
 		subjects = append(subjects, kube.PodRef(p.ref.Namespace, crashed.pod))
 	}
-	return c.Explain(ctx, why, now, subjects...), nil
+	why = c.Explain(ctx, why, now, subjects...)
+	return condition.New(cmp.Or(trouble.Reason, condition.NotReady), p.ref.String(), why), nil
 }
 
 // heldBack returns the number of Pods that a workload's controller does not update because of the workload's settings.

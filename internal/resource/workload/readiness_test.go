@@ -48,8 +48,8 @@ func TestCheckReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := workload.CheckReady(t.Context(), env, client, []kube.Ref{r})
-		if err != nil || got.Failed != c.failed || !strings.Contains(got.Why, c.why) ||
-			(got.Why == "") != (c.why == "") {
+		if err != nil || got.Failed != c.failed || !strings.Contains(got.Why.Message, c.why) ||
+			(!got.Why.Failed()) != (c.why == "") {
 			t.Errorf("%s {%s}: %+v, %v", c.kind, c.fields, got, err)
 		}
 	}

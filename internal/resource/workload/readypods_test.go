@@ -49,7 +49,7 @@ func TestOutdatedCounts(t *testing.T) {
 					a.Put(o)
 				}
 				why, err := workload.Rollout{API: api, Kind: kind, Namespace: "a", Name: "b"}.Check(t.Context(), env)
-				if err != nil || why != c.why {
+				if err != nil || why.Message != c.why {
 					t.Errorf("got %q, %v; want %q", why, err, c.why)
 				}
 			})

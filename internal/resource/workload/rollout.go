@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -69,9 +70,9 @@ func (p Rollout) ref() kube.Ref {
 
 // Check reads the workload. If it is not rolled out, the reason gives the Pod counts and explains why one Pod is not
 // ready.
-func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
+func (p Rollout) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	if _, err := kube.KindOf("apps/v1", p.Kind); err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -80,7 +81,7 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 		return kubeapi.RetryProbe(ctx, err)
 	}
 	why, err := p.status(limited, env, c, kube.Cached)
-	if err == nil && why == "" { // confirm uncached: the cache may predate the apply or miss new nodes
+	if err == nil && !why.Failed() { // confirm uncached: the cache may predate the apply or miss new nodes
 		why, err = p.status(limited, env, c, kube.Current)
 	}
 	if err != nil {
@@ -90,38 +91,40 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 }
 
 // status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete.
-func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness) (string, error) {
+func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness,
+) (condition.Condition, error) {
 	get := c.Get
 	if read == kube.Cached {
 		get = c.GetCached
 	}
 	u, err := get(ctx, p.ref())
 	if kube.IsNotFound(err) {
-		return c.Explain(ctx, p.ref().String()+" does not exist", env.Kernel.Now(), kube.NamespaceRef(p.Namespace)), nil
+		why := c.Explain(ctx, p.ref().String()+" does not exist", env.Kernel.Now(), kube.NamespaceRef(p.Namespace))
+		return condition.New(condition.NotFound, p.ref().String(), why), nil
 	}
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	if read == kube.Current {
 		if err := correctReadyCounts(ctx, c, u); err != nil {
-			return "", err
+			return condition.Condition{}, err
 		}
 	}
 	why := rolloutProgress(u, 0)
 	if why == "" {
-		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why != "" || err != nil {
+		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
 			return why, err
 		}
 		return p.recentCrash(ctx, env, c, read, u)
 	}
 	nodes, err := c.Nodes(ctx, read)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
 	if err == nil && (p.After.HoldBack(nodes, pods) || p.DuringDrains && awaitUncordon(nodes, pods)) {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {
 		missing := toleratedMissing(p.Kind, nodes, pods)
@@ -156,21 +159,22 @@ const logTime = 2 * time.Second
 // skips the check if all Pods have been ready for long enough to be available.
 func (p Rollout) recentCrash(
 	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
-) (string, error) {
+) (condition.Condition, error) {
 	ready, _, _ := unstructured.NestedInt64(u.Object, "status", "numberReady")
 	available, _, _ := unstructured.NestedInt64(u.Object, "status", "numberAvailable")
 	if p.Kind != "DaemonSet" || available >= ready {
-		return "", nil
+		return condition.Condition{}, nil
 	}
 	pods, err := workloadPods(ctx, c, read, u)
 	if err != nil {
-		return "", err
+		return condition.Condition{}, err
 	}
 	trouble, crashed := restartedPod(pods, env.Kernel.Now())
-	if trouble == "" {
-		return "", nil
+	if !trouble.Failed() {
+		return condition.Condition{}, nil
 	}
-	return fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.crashLog(ctx, c, crashed)), nil
+	why := fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.crashLog(ctx, c, crashed))
+	return condition.New(trouble.Reason, p.ref().String(), why).WithPeers(trouble.Peer), nil
 }
 
 // toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.

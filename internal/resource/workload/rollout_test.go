@@ -38,7 +38,7 @@ func TestCrashedPod(t *testing.T) {
 		a.Put(readyPod("p3"))
 		a.SetLog("a", "p1", "Global flags:\n\n  -h, --help   help\n\nError: unknown flag: --no-such-flag\n")
 		why, err := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "a", Name: "b"}.Check(t.Context(), env)
-		if err != nil || why != c.why {
+		if err != nil || why.Message != c.why {
 			t.Errorf("%s: got %q, %v; want %q", c.name, why, err, c.why)
 		}
 	}
@@ -153,7 +153,7 @@ func TestRollout(t *testing.T) {
 				a.Put(o)
 			}
 			why, err := workload.Rollout{API: api, Kind: c.kind, Namespace: "a", Name: "b"}.Check(t.Context(), env)
-			if err != nil || why != c.why {
+			if err != nil || why.Message != c.why {
 				t.Errorf("got %q, %v; want %q", why, err, c.why)
 			}
 		})

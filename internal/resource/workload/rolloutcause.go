@@ -1,10 +1,10 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,33 +12,30 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Parts of a Rollout's reason that determine its escalation.
-const (
-	podsRejected = "new Pods are rejected by "
-	portsTaken   = "didn't have free ports" // from the scheduler's NodePorts plugin
-	failedCreate = "FailedCreate:"          // the reason that controllers report
-)
+// failedCreate is the reason that a controller reports if it cannot create a Pod.
+const failedCreate = "FailedCreate"
 
 // causeTime is the time limit of each query that only adds a cause to a reason.
 const causeTime = time.Second
 
 // Escalation depends on the cause: apply can wake a controller that is backing off, and continue a rollout that dead
 // nodes have stalled.
-func (p Rollout) Escalation(why string) resource.Escalation {
-	switch {
-	case strings.Contains(why, podsRejected):
+func (p Rollout) Escalation(c condition.Condition) resource.Escalation {
+	switch c.Reason {
+	case condition.PodsRejected:
 		return resource.Escalation{Advice: "Repair or remove what rejects the Pods, or exempt namespace " +
 			p.Namespace + " from it"}
-	case strings.Contains(why, portsTaken):
+	case condition.HostPortsTaken:
 		return resource.Escalation{Advice: "Move the Pods that hold the host ports to other ports or nodes"}
-	case strings.Contains(why, noAddress):
+	case condition.NoExternalAddress:
 		return resource.Escalation{Advice: "Check that MetalLB runs, and that addons.loadBalancer.addresses has a " +
 			"free address for the Service"}
-	case strings.Contains(why, failedCreate):
+	case condition.PodCreationFailed:
 		return resource.Escalation{Action: "make the controller retry creating the Pods",
 			Fix: RolloutRetried{p}, After: 10 * time.Second, Routine: true}
 	}
@@ -48,21 +45,25 @@ func (p Rollout) Escalation(why string) resource.Escalation {
 
 // withCauses appends to why what keeps the workload's Pods from being created, becoming ready or terminating.
 func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *unstructured.Unstructured,
-	pods []*corev1.Pod, now time.Time) string {
+	pods []*corev1.Pod, now time.Time) condition.Condition {
+	var reason condition.Reason
+	var peers []string
 	if lacksPods(u) && !p.API.New {
 		limited, cancel := context.WithTimeout(ctx, causeTime)
 		defer cancel()
 		if r, _ := c.ReplacementRefusal(limited, u); r != nil {
-			why += "; " + podsRejected + r.String()
+			why += "; new Pods are rejected by " + r.String()
+			reason, peers = condition.PodsRejected, []string{r.Name}
 		}
 	}
 	var objects []kube.Ref
 	trouble, crashed := podTrouble(pods)
-	if trouble != "" {
-		why += "; " + trouble + p.crashLog(ctx, c, crashed)
+	if trouble.Failed() {
+		why += "; " + trouble.Message + p.crashLog(ctx, c, crashed)
 		objects = append(objects, kube.PodRef(p.Namespace, crashed.pod))
 	}
-	if strings.Contains(trouble, portsTaken) {
+	if trouble.Is(condition.HostPortsTaken) {
+		reason = cmp.Or(reason, condition.HostPortsTaken)
 		limited, cancel := context.WithTimeout(ctx, causeTime)
 		defer cancel()
 		if holders, _ := kubeapi.HostPortHolders(limited, c, u); len(holders) > 0 {
@@ -75,8 +76,14 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 	if i := slices.IndexFunc(pods, overdue); i >= 0 {
 		why += "; " + podOn(pods[i]) + " is still terminating"
 		objects = append(objects, kube.PodRef(p.Namespace, pods[i].Name))
+		peers = append(peers, pods[i].Spec.NodeName)
 	}
-	return c.Explain(ctx, why, now, append(objects, p.ref())...)
+	quotes := c.Quotes(ctx, now, append(objects, p.ref())...)
+	if quotes.Has(failedCreate) {
+		reason = cmp.Or(reason, condition.PodCreationFailed)
+	}
+	reason = cmp.Or(reason, trouble.Reason, condition.NotReady)
+	return condition.New(reason, p.ref().String(), quotes.AppendTo(why)).WithPeers(append(peers, trouble.Peer)...)
 }
 
 // lacksPods reports whether the controller of a DaemonSet or Deployment has Pods left to create.

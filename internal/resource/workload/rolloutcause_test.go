@@ -27,7 +27,7 @@ func TestRolloutWithRejectedPods(t *testing.T) {
 	p := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}
 	why, err := p.Check(t.Context(), env)
 	const want = "0 of 1 Pods are up to date; new Pods are rejected by webhook dead.example.com"
-	if err != nil || !strings.Contains(why, want) || p.Escalation(why).Action != "" {
+	if err != nil || !strings.Contains(why.Message, want) || p.Escalation(why).Action != "" {
 		t.Fatalf("with the webhook: %q, %v, %+v", why, err, p.Escalation(why))
 	}
 
@@ -39,7 +39,7 @@ func TestRolloutWithRejectedPods(t *testing.T) {
 		return nil
 	})
 	why, err = p.Check(t.Context(), env)
-	if err != nil || !strings.HasSuffix(why, "; DaemonSet x/x: FailedCreate: denied") {
+	if err != nil || !strings.HasSuffix(why.Message, "; DaemonSet x/x: FailedCreate: denied") {
 		t.Fatalf("without the webhook: %q, %v", why, err)
 	}
 	env.Progress = func(string) { a.Put(fmt.Sprintf(daemons, 1)) } // the controller reacts

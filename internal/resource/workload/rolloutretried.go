@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -44,8 +43,7 @@ func (r RolloutRetried) backingOff(ctx context.Context, env *resource.Env) (*kub
 		return nil, nil
 	}
 	u, err := c.Get(ctx, r.Of.ref())
-	if err != nil || !lacksPods(u) ||
-		!strings.Contains(c.Explain(ctx, "", env.Kernel.Now(), r.Of.ref()), failedCreate) {
+	if err != nil || !lacksPods(u) || !c.Quotes(ctx, env.Kernel.Now(), r.Of.ref()).Has(failedCreate) {
 		return nil, nil
 	}
 	if refusal, err := c.ReplacementRefusal(ctx, u); refusal != nil || err != nil {
@@ -92,7 +90,7 @@ func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource
 // WhyNot explains why the Pods are still missing.
 func (r RolloutRetried) WhyNot(ctx context.Context, env *resource.Env) string {
 	why, _ := r.Of.Check(ctx, env)
-	return why
+	return why.Message
 }
 
 // podOwners returns a DaemonSet itself, or the ReplicaSets of a Deployment that want Pods.

@@ -78,7 +78,7 @@ func (r RolloutNotStalled) checkReplaceable(ctx context.Context, c *kube.Client)
 	}
 	refusal, err := c.ReplacementRefusal(ctx, set)
 	if refusal != nil {
-		return fmt.Errorf("the outdated Pods were not removed: %s%s. %s", podsRejected, refusal,
+		return fmt.Errorf("the outdated Pods were not removed: new Pods are rejected by %s. %s", refusal,
 			c.Remedy(ctx, refusal, r.Of.Namespace))
 	}
 	return kubeapi.MarkTransient(err)
@@ -87,7 +87,7 @@ func (r RolloutNotStalled) checkReplaceable(ctx context.Context, c *kube.Client)
 // WhyNot explains why a new Pod is not ready.
 func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string {
 	why, _ := r.Of.Check(ctx, env)
-	return why
+	return why.Message
 }
 
 func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (

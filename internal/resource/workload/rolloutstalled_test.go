@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -31,7 +32,8 @@ func TestRolloutNotStalled(t *testing.T) {
 		}
 		a.Put("{apiVersion: v1, kind: Pod, spec: {nodeName: n0}, metadata: {namespace: x, name: copy, " +
 			"labels: {app: x}}}")
-		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Escalation("").Fix
+		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.
+			Escalation(condition.Condition{}).Fix
 		interrupted := make(chan struct{}) // interrupt as soon as Apply waits
 		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {

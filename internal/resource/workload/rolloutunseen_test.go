@@ -26,7 +26,7 @@ func TestRolloutUnseen(t *testing.T) {
 			status: {conditions: [{type: Ready, status: "True"}]}}`)
 	}
 	r := workload.RolloutUnseen{Of: workload.Rollout{API: api, Kind: "Deployment", Namespace: "shop", Name: "web"}}
-	if why, err := r.Of.Check(t.Context(), env); err != nil || why != "" {
+	if why, err := r.Of.Check(t.Context(), env); err != nil || why.Failed() {
 		t.Fatalf("the restored status is unhealthy: %s, %v", why, err)
 	}
 	for _, want := range []string{"status: from the backup → unknown", ""} {
@@ -38,7 +38,7 @@ func TestRolloutUnseen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if why, err := r.Of.Check(t.Context(), env); err != nil || why == "" {
+	if why, err := r.Of.Check(t.Context(), env); err != nil || !why.Failed() {
 		t.Errorf("the rollout still counts as healthy: %v", err)
 	}
 	for name, want := range map[string]int64{"web-1": 0, "other": 1} {

@@ -42,7 +42,7 @@ func TestSpreadRolloutWithService(t *testing.T) {
 		}
 		why, err := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b", Spread: true,
 			Service: "b"}.Check(t.Context(), env)
-		if err != nil || (why == "") != (c.why == "") || !strings.Contains(why, c.why) {
+		if err != nil || !why.Failed() != (c.why == "") || !strings.Contains(why.Message, c.why) {
 			t.Errorf("%s: got %q, %v; want %q", c.name, why, err, c.why)
 		}
 	}

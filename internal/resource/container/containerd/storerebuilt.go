@@ -73,9 +73,7 @@ func (r StoreRebuilt) Apply(ctx context.Context, env *resource.Env, o resource.O
 			return err
 		}
 		answers := container.RuntimeAnswers{Name: "containerd", Socket: "unix://" + r.Images.socket()}
-		why, err := resource.Poll(ctx, env, 200*time.Millisecond, startTime, func(ctx context.Context) (string, error) {
-			return answers.Check(ctx, env)
-		})
+		why, err := resource.Await(ctx, env, 200*time.Millisecond, startTime, answers)
 		if err != nil {
 			return err
 		}
