@@ -95,3 +95,18 @@ func newestKubernetes(ctx context.Context) string {
 	}
 	return ""
 }
+
+// findBundle is like Store.FindAll, for commands that use one bundle. Of several platforms it takes the first,
+// linux/amd64, and names the others, so adding an arm64 bundle to the store does not change what a command does.
+func findBundle(c *cobra.Command, store *bundle.Store, version, platform string) (*bundle.Bundle, error) {
+	version, platforms, err := store.Select(c.Context(), withVersionPrefix(version), platform)
+	if err != nil {
+		return nil, err
+	}
+	if len(platforms) > 1 {
+		fmt.Fprintf(c.ErrOrStderr(),
+			"Using the bundle for %s. The store also has %s for %s: select it with --platform.\n",
+			platforms[0], version, strings.Join(platforms[1:], ", "))
+	}
+	return store.Find(c.Context(), version, platforms[0])
+}

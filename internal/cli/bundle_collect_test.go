@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	chosen "github.com/kubewright/kubewright/internal/operation/bundles"
 )
 
 const collectedCluster = `apiVersion: kubewright.dev/v1alpha1
@@ -162,7 +163,7 @@ spec:
 		t.Fatal(err)
 	}
 	manifest := collections[0].Images[0].Manifests[0].Digest
-	if blob, err := (storeBlobs{opened}).Open(manifest.String()); err != nil || blob.Close() != nil {
+	if blob, err := (chosen.Blobs{Store: opened}).Open(manifest.String()); err != nil || blob.Close() != nil {
 		t.Errorf("apply cannot read a collected blob: %v", err)
 	}
 	writeCollectFiles(t, map[string]string{opened.Collected().BlobPath(manifest): "damaged"})

@@ -47,7 +47,7 @@ Content shared by several bundles is written once. The file appears only when it
 				versions = []string{""}
 			}
 			for _, v := range versions {
-				found, err := findBundles(c.Context(), store, v, platform)
+				found, err := store.FindAll(c.Context(), withVersionPrefix(v), platform)
 				if err != nil {
 					return err
 				}

@@ -2,14 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -49,18 +46,4 @@ func addNeeds(o *build.Options, c *cluster.Cluster) error {
 		}
 	}
 	return nil
-}
-
-// explainMissingBundle completes the command in the error for a missing bundle with the components that the cluster
-// needs. It returns other errors unchanged.
-func explainMissingBundle(err error, c *cluster.Cluster) error {
-	missing, is := errors.AsType[bundle.NotFoundError](err)
-	if !is {
-		return err
-	}
-	missing.Request.With = c.OptionalComponents()
-	if missing.Request.Platform == "" { // no host has been contacted yet
-		return fmt.Errorf("%w\nTo choose the hosts' architecture, add --platform linux/amd64 or linux/arm64", missing)
-	}
-	return missing
 }

@@ -91,7 +91,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	bundles, err := findBundles(c.Context(), store, f.kubernetes, f.platform)
+	bundles, err := store.FindAll(c.Context(), withVersionPrefix(f.kubernetes), f.platform)
 	if err != nil {
 		return err
 	}

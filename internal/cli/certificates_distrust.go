@@ -3,14 +3,14 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/keyedit"
 )
 
 func newCertificatesDistrust(deps dependencies) *cobra.Command {
-	k := &keyEdit{want: distrustedKey, offered: []rotation.Name{rotation.Kubernetes, rotation.Etcd,
-		rotation.FrontProxy, rotation.Kubelet, rotation.ServiceAccounts}}
+	k := &keyEdit{Edit: keyedit.Edit{Action: keyedit.Distrust},
+		offered: []rotation.Name{rotation.Kubernetes, rotation.Etcd,
+			rotation.FrontProxy, rotation.Kubelet, rotation.ServiceAccounts}}
 	return k.command(deps, &cobra.Command{
 		Use:   "distrust",
 		Short: "Block the old key of a rotation in progress",
@@ -20,8 +20,4 @@ created.`,
 		Example: "  kubewright certificates distrust --ca kubernetes\n" +
 			"  kubewright certificates distrust --service-accounts --apply",
 	})
-}
-
-func distrustedKey(_ v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
-	return v1alpha1.Authority{Generation: has.Generation, Distrust: has.Generation - 1}, nil, checkRotated(has)
 }

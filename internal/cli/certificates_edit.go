@@ -7,11 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/keyedit"
 )
 
 // keyEdit implements the commands that edit key settings in the cluster file, based on the keys' current state in the
@@ -19,10 +18,7 @@ import (
 type keyEdit struct {
 	// offered lists the keys that the user can select.
 	offered []rotation.Name
-	// want computes the minimum rotation settings (generation, distrust, forget) that the cluster file must have for a
-	// key, and notes for the user.
-	want func(file v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error)
-	all  bool
+	keyedit.Edit
 }
 
 // command adds the flags and the run function to c, and returns c.
@@ -49,7 +45,7 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 			if err != nil {
 				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)
 			}
-			content, notes, err := k.change(in, names, keys)
+			content, notes, err := k.Apply(in.name, in.content, names, keys)
 			if err != nil {
 				return nil, cmdline.Usage(err)
 			}
@@ -87,73 +83,9 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 				names = append(names, name)
 			}
 		}
-		if len(names) == 0 && !k.all {
+		if len(names) == 0 && !k.All {
 			return nil, fmt.Errorf("select a key with one of: %s", strings.Join(flags, ", "))
 		}
 		return names, nil
 	}
-}
-
-// change returns the cluster file with updated rotation settings for the selected keys, and notes for the user. It
-// never decreases a setting.
-func (k *keyEdit) change(in input, names []rotation.Name, keys []status.KeyStatus) ([]byte, []string, error) {
-	spec, err := v1alpha1.Parse(in.name, in.content)
-	if err != nil {
-		return nil, nil, err
-	}
-	var notes []string
-	for _, name := range k.offered {
-		has := status.KeyStatus{Name: name}
-		if i := slices.IndexFunc(keys, func(k status.KeyStatus) bool { return k.Name == name }); i >= 0 {
-			has = keys[i]
-		}
-		if !slices.Contains(names, name) && (!k.all || has.Generation == 0) {
-			continue
-		}
-		if why := status.WithoutKey(spec, name); why != "" {
-			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
-		}
-		was := keyInFile(spec, name)
-		want, more, err := k.want(was, has)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", name.Flag(), err)
-		}
-		notes = append(notes, more...)
-		for _, f := range []struct {
-			field     string
-			was, want int
-		}{
-			// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
-			{".generation", was.Generation, want.Generation},
-			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
-		} {
-			if f.want <= f.was {
-				continue
-			}
-			if in.content, err = clusterfile.Set(in.name, in.content, name.Field()+f.field, f.want); err != nil {
-				return nil, nil, err
-			}
-		}
-	}
-	return in.content, notes, nil
-}
-
-// keyInFile returns a key's rotation settings from the cluster file. It uses the Authority type even for keys that are
-// not CAs, because that type has all the fields.
-func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
-	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
-	return map[rotation.Name]v1alpha1.Authority{
-		rotation.Kubernetes: cas.Kubernetes, rotation.Etcd: cas.Etcd, rotation.FrontProxy: cas.FrontProxy,
-		rotation.Kubelet: cas.Kubelet, rotation.Encryption: {Generation: spec.Encryption.Generation},
-		rotation.ServiceAccounts: {Generation: accounts.Generation, Distrust: accounts.Distrust},
-	}[name]
-}
-
-// checkRotated returns an error if the key has never been rotated.
-func checkRotated(has status.KeyStatus) error {
-	if has.Generation > 1 {
-		return nil
-	}
-	return fmt.Errorf("%s has never been rotated; to rotate it, run \"kubewright certificates rotate %s --apply\"",
-		has.Name.Title(), has.Name.Flag())
 }

@@ -3,13 +3,13 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/keyedit"
 )
 
 func newCertificatesForget(deps dependencies) *cobra.Command {
-	k := &keyEdit{want: forgottenKey, offered: []rotation.Name{rotation.Kubernetes, rotation.FrontProxy}}
+	k := &keyEdit{Edit: keyedit.Edit{Action: keyedit.Forget},
+		offered: []rotation.Name{rotation.Kubernetes, rotation.FrontProxy}}
 	return k.command(deps, &cobra.Command{
 		Use:   "forget",
 		Short: "Stop serving the cross-certificate of a rotated CA",
@@ -17,8 +17,4 @@ func newCertificatesForget(deps dependencies) *cobra.Command {
 servers stop sending the cross-certificate, so clients that trust only an old CA can no longer verify them.`,
 		Example: "  kubewright certificates forget --ca kubernetes --apply",
 	})
-}
-
-func forgottenKey(_ v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
-	return v1alpha1.Authority{Generation: has.Generation, Forget: has.Generation - 1}, nil, checkRotated(has)
 }

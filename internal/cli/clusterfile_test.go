@@ -9,8 +9,8 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/explain"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // clusterFilePage is the path of the cluster file reference. The part of the page after the marker comment is generated
@@ -30,7 +30,7 @@ func TestClusterFilePage(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no line %q", clusterFilePage, generated)
 	}
-	s, err := clusterSchema()
+	s, err := explain.ReadSchema()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestClusterFilePage(t *testing.T) {
 
 // reference renders all fields as Markdown, with one table for the top level and one for each nested object. Objects of
 // the same type share a table.
-func reference(t *testing.T, s fileSchema) string {
+func reference(t *testing.T, s explain.Schema) string {
 	t.Helper()
 	var b strings.Builder
 	// first maps the text of a table to the least nested object with those fields, so that identical tables are printed
@@ -59,7 +59,7 @@ func reference(t *testing.T, s fileSchema) string {
 	first := map[string]string{}
 	var section func(path string)
 	section = func(path string) {
-		f, err := s.find(path)
+		f, err := s.Find(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func reference(t *testing.T, s fileSchema) string {
 		var deeper []string
 		for _, sub := range f.Fields {
 			name := sub.Field[strings.LastIndex(sub.Field, ".")+1:]
-			inside, err := s.find(sub.Field)
+			inside, err := s.Find(sub.Field)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -110,7 +110,7 @@ func reference(t *testing.T, s fileSchema) string {
 
 // defaultColumn returns the Default cell of a field in the reference page. If the default depends on other fields, the
 // cell refers to the description.
-func defaultColumn(f report.Field) string {
+func defaultColumn(f explain.Field) string {
 	switch {
 	case f.Default != nil:
 		return draft.InLine(f.Default)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/ui/report"
+	"github.com/kubewright/kubewright/internal/config/explain"
 )
 
 // runCLI runs the program and returns its combined standard output and standard error.
@@ -62,7 +62,7 @@ func TestExplain(t *testing.T) {
 		}
 	}
 	out, err := runCLI("explain", "etcd", "--output", "json")
-	var f report.Field
+	var f explain.Field
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
 		f.Fields[0].Default != 2379.0 || f.Fields[0].Type != "integer" || f.Fields[0].Holds != "number" {
 		t.Errorf("as JSON: %s, %v", out, err)
@@ -91,13 +91,13 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 
 // Every field of the cluster file has a type and a description.
 func TestExplainAll(t *testing.T) {
-	s, err := clusterSchema()
+	s, err := explain.ReadSchema()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var visit func(path string) int
 	visit = func(path string) int {
-		f, err := s.find(path)
+		f, err := s.Find(path)
 		if err != nil {
 			t.Fatal(err)
 		}

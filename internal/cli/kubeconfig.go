@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -145,20 +143,6 @@ func (k *kubeconfigFlags) path() string {
 	return k.out
 }
 
-// inServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
-// cluster file.
-func inServingCertificate(c *cluster.Cluster, server string) bool {
-	u, err := url.Parse(server)
-	if err != nil {
-		return false
-	}
-	names := slices.Concat(c.EndpointNames(), []string{"kubernetes"}, c.Cluster.APIServer.ExtraSANs)
-	for _, h := range c.Hosts {
-		names = append(append(names, h.Name, h.Address), h.InternalAddresses...)
-	}
-	return slices.Contains(names, u.Hostname())
-}
-
 // issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
 // digests of all CAs that the cluster has ever had.
 func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
@@ -182,7 +166,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
-	if !inServingCertificate(w.cluster, server) {
+	if !w.cluster.InServingCertificate(server) {
 		fmt.Fprintf(c.ErrOrStderr(),
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)

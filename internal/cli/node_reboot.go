@@ -133,7 +133,7 @@ func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string
 			return "", err
 		}
 	}
-	r.Indispensable = w.indispensableHosts(c.Context())
+	r.Indispensable = operation.IndispensableHosts(c.Context(), w.Session, w.dialer)
 	hosts, err := r.Run(c.Context(), w.Session, f.confirm(c, w, "Reboot these hosts?"))
 	if len(hosts) == 0 {
 		return "No host was rebooted, because none needs it.", err

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/config/explain"
 	"github.com/kubewright/kubewright/internal/config/importer"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -102,7 +103,7 @@ func jsonOutputs() map[string]any {
 		"check": doctor.Checks{}, "doctor": doctor.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
-		"certificates": status.CertificateList{}, "explain": report.Field{}, "import": importer.Report{},
+		"certificates": status.CertificateList{}, "explain": explain.Field{}, "import": importer.Report{},
 		"join-command": operation.JoinInfo{}, "node add": report.EditResult{}, "node list": kubenode.NodeFound{},
 		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": report.Version{},
 	}

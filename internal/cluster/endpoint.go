@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -103,4 +104,18 @@ func (c *Cluster) EndpointAddresses(h v1alpha1.Host) []string {
 		}
 	}
 	return nil
+}
+
+// InServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
+// cluster file.
+func (c *Cluster) InServingCertificate(server string) bool {
+	u, err := url.Parse(server)
+	if err != nil {
+		return false
+	}
+	names := slices.Concat(c.EndpointNames(), []string{"kubernetes"}, c.Cluster.APIServer.ExtraSANs)
+	for _, h := range c.Hosts {
+		names = append(append(names, h.Name, h.Address), h.InternalAddresses...)
+	}
+	return slices.Contains(names, u.Hostname())
 }

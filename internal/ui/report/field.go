@@ -6,32 +6,14 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/explain"
 )
 
-// Field describes a cluster file field, for text and JSON output.
-type Field struct {
-	// Field is the full path, such as "network.flannel.backend". It is empty for the top level.
-	Field string `json:"field"`
-	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
-	Type string `json:"type"`
-	// Holds is the field's type in the older wording that JSON output keeps for compatibility, such as "text" or "list
-	// of texts".
-	Holds    string   `json:"holds"`
-	Required bool     `json:"required,omitempty"`
-	Values   []string `json:"values,omitempty"` // the allowed values
-	// Default is the field's default value, or nil if there is none or it depends on other fields. The Said field holds
-	// the value in the user's cluster file, or nil if it is unset.
-	Default any     `json:"default,omitempty"`
-	Said    any     `json:"said,omitempty"`
-	What    string  `json:"what"`
-	Fields  []Field `json:"fields,omitempty"` // nested fields, or the fields of each list item
-}
-
-// Show prints the description as text, wrapped at 80 columns.
-func (f Field) Show(w io.Writer, file string) error {
+// Field prints the description of a field as text, wrapped at 80 columns.
+func Field(w io.Writer, f explain.Field, file string) error {
 	var b strings.Builder
 	if f.Field != "" {
-		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.summary(file))
+		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, file))
 	}
 	for _, line := range wrapWords(f.What, 78) {
 		b.WriteString("  " + line + "\n")
@@ -40,7 +22,7 @@ func (f Field) Show(w io.Writer, file string) error {
 		b.WriteString("\n")
 	}
 	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.summary(file))
+		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], fieldSummary(sub, file))
 		for _, line := range wrapWords(sub.What, 78) {
 			b.WriteString("  " + line + "\n")
 		}
@@ -49,8 +31,8 @@ func (f Field) Show(w io.Writer, file string) error {
 	return err
 }
 
-// summary returns a one-line summary of the field: its type, allowed values, default and current value.
-func (f Field) summary(file string) string {
+// fieldSummary returns a one-line summary of the field: its type, allowed values, default and current value.
+func fieldSummary(f explain.Field, file string) string {
 	text := f.Type
 	if f.Required {
 		text += ", required"

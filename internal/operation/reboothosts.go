@@ -1,4 +1,4 @@
-package cli
+package operation
 
 import (
 	"context"
@@ -10,14 +10,15 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 )
 
-// indispensableHosts returns the hosts that this command cannot do without, and the reason for each.
-func (w *clusterSession) indispensableHosts(ctx context.Context) map[string]string {
+// IndispensableHosts returns the hosts that a session cannot do without, and the reason for each.
+func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dialer) map[string]string {
 	paths, resolved := map[string][]ssh.Endpoint{}, map[string][]netip.Addr{}
-	for _, h := range w.cluster.Hosts {
-		path, err := w.dialer.Path(ctx, fleet.SSHTarget(h))
+	for _, h := range s.Cluster().Hosts {
+		path, err := dialer.Path(ctx, fleet.SSHTarget(h))
 		if err != nil {
 			continue // the host is unreachable for the same reason
 		}
@@ -29,7 +30,7 @@ func (w *clusterSession) indispensableHosts(ctx context.Context) map[string]stri
 			}
 		}
 	}
-	hosts, _ := w.FileHosts()
+	hosts, _ := s.FileHosts()
 	reasons := jumpHosts(paths, resolved, hosts)
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a host
 	hostname, _ := os.Hostname()

@@ -1,0 +1,45 @@
+package bundle
+
+import (
+	"context"
+	"slices"
+)
+
+// FindAll returns the bundles of a version, sorted by platform. An empty version selects the newest in the store,
+// and an empty platform selects all.
+func (s *Store) FindAll(ctx context.Context, version, platform string) ([]*Bundle, error) {
+	version, platforms, err := s.Select(ctx, version, platform)
+	if err != nil {
+		return nil, err
+	}
+	bundles := make([]*Bundle, len(platforms))
+	for i, p := range platforms {
+		if bundles[i], err = s.Find(ctx, version, p); err != nil {
+			return nil, err
+		}
+	}
+	return bundles, nil
+}
+
+// Select resolves an empty version or platform. It returns at least one platform, which may be one that
+// Store.Find reports as missing.
+func (s *Store) Select(ctx context.Context, version, platform string) (string, []string, error) {
+	if version == "" {
+		list, err := s.List(ctx)
+		if err != nil {
+			return "", nil, err // a partial list could make an older bundle look newest
+		}
+		i := slices.IndexFunc(list, func(b *Bundle) bool { return platform == "" || b.Platform == platform })
+		if i < 0 {
+			missing := NotFoundError{Request: s.Request(), Dir: s.Dir()}
+			missing.Request.Platform = platform
+			return "", nil, missing
+		}
+		version = list[i].Kubernetes
+	}
+	platforms, err := s.Platforms(ctx, version)
+	if platform != "" || len(platforms) == 0 {
+		platforms = []string{platform}
+	}
+	return version, platforms, err
+}

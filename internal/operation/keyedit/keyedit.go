@@ -1,0 +1,119 @@
+// Package keyedit writes key rotations into a cluster file, based on the keys' state in the cluster. It does no I/O.
+package keyedit
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+)
+
+// Action is what an edit does to a key.
+type Action int
+
+// The actions.
+const (
+	Rotate   Action = iota // create the next generation
+	Distrust               // block the previous generation
+	Forget                 // stop serving the cross-certificate of the previous generation
+)
+
+// Edit is a change of rotation settings.
+type Edit struct {
+	Action Action
+	// All selects every key that exists. DistrustOld blocks the keys that a rotation replaces.
+	All, DistrustOld bool
+}
+
+// Apply returns the cluster file with updated rotation settings for the selected keys, and notes for the user. It
+// never decreases a setting.
+func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []status.KeyStatus) ([]byte, []string,
+	error) {
+	spec, err := v1alpha1.Parse(file, content)
+	if err != nil {
+		return nil, nil, err
+	}
+	var notes []string
+	for _, name := range rotation.Names() {
+		has := status.KeyStatus{Name: name}
+		if i := slices.IndexFunc(keys, func(k status.KeyStatus) bool { return k.Name == name }); i >= 0 {
+			has = keys[i]
+		}
+		if !slices.Contains(names, name) && (!e.All || has.Generation == 0) {
+			continue
+		}
+		if why := status.WithoutKey(spec, name); why != "" {
+			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
+		}
+		was := keyInFile(spec, name)
+		want := v1alpha1.Authority{Generation: has.Generation}
+		switch {
+		case e.Action == Rotate:
+			var more []string
+			want, more = rotatedKey(was, has, e.DistrustOld)
+			notes = append(notes, more...)
+		case has.Generation <= 1:
+			return nil, nil, fmt.Errorf("%s: %s has never been rotated; to rotate it, run "+
+				`"kubewright certificates rotate %[1]s --apply"`, name.Flag(), name.Title())
+		case e.Action == Distrust:
+			want.Distrust = has.Generation - 1
+		default:
+			want.Forget = has.Generation - 1
+		}
+		for _, f := range []struct {
+			field     string
+			was, want int
+		}{
+			// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
+			{".generation", was.Generation, want.Generation},
+			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
+		} {
+			if f.want <= f.was {
+				continue
+			}
+			if content, err = clusterfile.Set(file, content, name.Field()+f.field, f.want); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	return content, notes, nil
+}
+
+// keyInFile returns a key's rotation settings from the cluster file. It uses the Authority type even for keys that are
+// not CAs, because that type has all the fields.
+func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
+	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
+	return map[rotation.Name]v1alpha1.Authority{
+		rotation.Kubernetes: cas.Kubernetes, rotation.Etcd: cas.Etcd, rotation.FrontProxy: cas.FrontProxy,
+		rotation.Kubelet: cas.Kubelet, rotation.Encryption: {Generation: spec.Encryption.Generation},
+		rotation.ServiceAccounts: {Generation: accounts.Generation, Distrust: accounts.Distrust},
+	}[name]
+}
+
+// rotatedKey returns the cluster file settings that rotate a key, and notes for the user. It increments the key's
+// generation number as found in the cluster, not in the file, so a stale file or a repeated command gives the same
+// result.
+func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
+	want := v1alpha1.Authority{Generation: max(file.Generation, has.Generation+1)}
+	if distrust && has.Name != rotation.Encryption {
+		want.Distrust = want.Generation - 1
+	}
+	var notes []string
+	if has.Generation > 0 && has.Stage != rotation.Done {
+		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n  A second rotation, to %d, will follow. "+
+			"To finish only the first, set the\n  generation back to %[2]d and apply.", has.Name.Title(),
+			has.Generation, has.Stage, want.Generation)
+		if has.Name != rotation.Encryption && has.Generation > 1 {
+			note += " To finish the first without waiting:\n  kubewright certificates distrust " + has.Name.Flag()
+		}
+		notes = append(notes, note)
+	}
+	if file.Certificate != "" {
+		notes = append(notes, fmt.Sprintf("%s is supplied by you: put the new certificate in %s.", has.Name.Title(),
+			file.Certificate))
+	}
+	return want, notes
+}
