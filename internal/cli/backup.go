@@ -45,12 +45,8 @@ func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
 
 // withBackups connects to the control plane nodes of a cluster and passes the session to the callback.
 func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *clusterSession) error) error {
-	in, err := readInput(c, []string{file}, false)
-	if err != nil {
-		return err
-	}
 	f.onlyControlPlanes = true
-	w, err := f.open(c, in, doing)
+	w, err := f.openFile(c, []string{file}, doing)
 	if err != nil {
 		return err
 	}

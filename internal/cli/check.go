@@ -40,11 +40,7 @@ value, message, remedy). An outcome is pass, warn, fail or unknown.`,
     jq '.checks[] | select(.outcome != "pass")'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "check")
+			w, err := f.openFile(c, args, "check")
 			if err != nil {
 				return err
 			}

@@ -46,11 +46,7 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 		Example: "  kubewright doctor\n  kubewright doctor prod.yaml --output json | jq .causes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "doctor")
+			w, err := f.openFile(c, args, "doctor")
 			if err != nil {
 				return err
 			}

@@ -32,11 +32,7 @@ the whole file, run "kubewright recover-config --revision N".`,
 			if against != 0 && revision == 0 {
 				return cmdline.Usagef("--against requires --revision")
 			}
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "read the history of")
+			w, err := f.openFile(c, args, "read the history of")
 			if err != nil {
 				return err
 			}

@@ -41,11 +41,7 @@ Until the token expires, anyone who has it can get a certificate for any node na
 			if ttl < minJoinTTL {
 				return cmdline.Usagef("--ttl %s: expected at least %s", ttl, minJoinTTL)
 			}
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "join-command")
+			w, err := f.openFile(c, args, "join-command")
 			if err != nil {
 				return err
 			}

@@ -62,11 +62,7 @@ the current one.`,
 			if err := k.check(); err != nil {
 				return err
 			}
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "kubeconfig")
+			w, err := f.openFile(c, args, "kubeconfig")
 			if err != nil {
 				return err
 			}

@@ -48,12 +48,8 @@ If several containers have the same name, the newest one is shown.`,
 				return cmdline.Usagef(
 					"--follow and --previous cannot be used together")
 			}
-			in, err := readInput(c, []string{cmp.Or(file, clusterFile)}, false)
-			if err != nil {
-				return err
-			}
 			f.onlyHost, of.Host, of.Component = args[0], args[0], args[1]
-			w, err := f.open(c, in, "logs")
+			w, err := f.openFile(c, []string{cmp.Or(file, clusterFile)}, "logs")
 			if err != nil {
 				return err
 			}

@@ -28,11 +28,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker07\n  kubewright node "+name+
 		" worker07 --file prod.yaml"
 	c.RunE = func(c *cobra.Command, args []string) error {
-		in, err := readInput(c, []string{*file}, false)
-		if err != nil {
-			return err
-		}
-		w, err := f.open(c, in, name+" "+args[0]+" of")
+		w, err := f.openFile(c, []string{*file}, name+" "+args[0]+" of")
 		if err != nil {
 			return err
 		}

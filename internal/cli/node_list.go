@@ -36,11 +36,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 
 // nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.
 func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubenode.NodeFound, *cluster.Cluster, error) {
-	in, err := readInput(c, []string{file}, false)
-	if err != nil {
-		return nil, nil, err
-	}
-	w, err := f.open(c, in, doing)
+	w, err := f.openFile(c, []string{file}, doing)
 	if err != nil {
 		return nil, nil, err
 	}

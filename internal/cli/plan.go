@@ -52,11 +52,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if err := checkOverwrite(out, otherContent); err != nil {
 				return err
 			}
-			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
-			}
-			w, err := f.open(c, in, "plan")
+			w, err := f.openFile(c, args, "plan")
 			if err != nil {
 				return err
 			}

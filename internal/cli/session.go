@@ -54,6 +54,15 @@ type clusterSession struct {
 	close  []func()
 }
 
+// openFile is like open, for the cluster file that args names, or else the default one.
+func (f *clusterFlags) openFile(c *cobra.Command, args []string, doing string) (*clusterSession, error) {
+	in, err := readInput(c, args, false)
+	if err != nil {
+		return nil, err
+	}
+	return f.open(c, in, doing)
+}
+
 // open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. The doing
 // argument, such as "apply", describes the command in the run history and in the locks on the hosts.
 func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *clusterSession, err error) {

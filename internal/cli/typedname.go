@@ -58,12 +58,8 @@ func (n nameConfirmation) open(c *cobra.Command, f *clusterFlags, file, doing st
 	if err := n.check(c, f.output); err != nil {
 		return nil, err
 	}
-	in, err := readInput(c, []string{file}, false)
-	if err != nil {
-		return nil, err
-	}
 	f.consent = n
-	return f.open(c, in, doing)
+	return f.openFile(c, []string{file}, doing)
 }
 
 // confirmName prompts for the cluster name, unless --yes is set or the user has already typed it.
