@@ -42,8 +42,8 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 		}
 		return encoded
 	}
-	in, components := alltest.InputFor(t, fileWithAllPasswords, func(string, *facts.Host) {}),
-		all.Standard(clustertest.Everything())
+	in := alltest.InputFor(t, fileWithAllPasswords, func(string, *facts.Host) {})
+	components := all.Standard(clustertest.WithOptional(clustertest.Everything()))
 	complete, findings := components(in)
 	for _, name := range variables {
 		t.Run(name, func(t *testing.T) {

@@ -68,22 +68,6 @@ func introducedIn(line string) (version int, known bool) {
 	return 0, false
 }
 
-// withOptional adds the other runtimes and the registry to a bundle.
-func withOptional(b *bundle.Bundle) *bundle.Bundle {
-	b.Optional = []string{"cri-o", "docker", "registry"}
-	program, _ := b.Program("runc")
-	image, _ := b.Image("pause")
-	for _, program.Title = range []string{"crio", "crio-import", "pinns", "cri-dockerd", "registry"} {
-		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: program.Title,
-			Blobs: []bundle.Blob{program}})
-	}
-	for _, name := range []string{"conmon", "docker", "cri-dockerd-tools"} {
-		image.Name = "kubewright.dev/host-" + name
-		b.Parts = append(b.Parts, image)
-	}
-	return b
-}
-
 // An older systemd ignores directives that it does not know, and the service runs without them.
 func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 	t.Setenv("PASSWORD", "of the registry")
@@ -104,7 +88,7 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 `})
 	lines := map[string]string{} // each line, and a file that contains it
 	for _, r := range clusters {
-		for _, b := range []*bundle.Bundle{withOptional(clustertest.Everything()),
+		for _, b := range []*bundle.Bundle{clustertest.WithOptional(clustertest.Everything()),
 			withoutHostImages(clustertest.Everything())} {
 			w := r.Input(t)
 			f := w.Hosts["cp1"]

@@ -25,7 +25,7 @@ func digestOf(arch string) v1.Hash {
 func bundlesFor(archs ...string) (list []*bundle.Bundle) {
 	for _, version := range []string{"v1.37.1", "v1.36.8"} {
 		for _, arch := range archs {
-			b := withOptional(clustertest.EverythingOf(version))
+			b := clustertest.WithOptional(clustertest.EverythingOf(version))
 			b.Platform = "linux/" + arch
 			for i := range b.Parts {
 				p := &b.Parts[i]

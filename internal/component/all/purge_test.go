@@ -23,7 +23,7 @@ func TestOnlyDataDirectoriesKeepTheUsersEntries(t *testing.T) {
 		for _, h := range in.Cluster.Hosts {
 			own[in.Cluster.RuntimeOf(h).Root] = entries[in.Cluster.RuntimeOf(h).Name]
 		}
-		steps, _ := all.Standard(withOptional(clustertest.Everything()))(in)
+		steps, _ := all.Standard(clustertest.WithOptional(clustertest.Everything()))(in)
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				if d, _ := r.(files.Directory); d.Purge {

@@ -37,3 +37,19 @@ func EverythingOf(version string) *bundle.Bundle {
 	}
 	return b
 }
+
+// WithOptional adds CRI-O, Docker and the registry to a bundle.
+func WithOptional(b *bundle.Bundle) *bundle.Bundle {
+	b.Optional = []string{"cri-o", "docker", "registry"}
+	program, _ := b.Program("runc")
+	image, _ := b.Image("pause")
+	for _, program.Title = range []string{"crio", "crio-import", "pinns", "cri-dockerd", "registry"} {
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: program.Title,
+			Blobs: []bundle.Blob{program}})
+	}
+	for _, name := range []string{"conmon", "docker", "cri-dockerd-tools"} {
+		image.Name = "kubewright.dev/host-" + name
+		b.Parts = append(b.Parts, image)
+	}
+	return b
+}
