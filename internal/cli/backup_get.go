@@ -22,10 +22,11 @@ func newBackupGet(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get [NAME]", Short: "Download a backup, the newest by default", Args: cobra.MaximumNArgs(1),
 		Long:    "Downloads a backup from a control plane node or a backup store. The file stays encrypted.",
-		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --to /mnt/usb/prod.backup",
+		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --out /mnt/prod.backup",
 	}
 	f, file := backupFlags(c, deps)
-	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
+	to := c.Flags().String("out", "", "file to write (default ./NAME.backup)")
+	addFormerOutFlag(c, "to", "")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := checkOverwrite(*to, encryptedContent); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 
 func newBackupKey(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
-		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.ExactArgs(1),
+		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.MaximumNArgs(1),
 		Long: `Writes a new secret key to FILE, and prints its public part for backup.recipients in the cluster
 file. Store FILE outside the cluster: with it and a backup, you can restore the cluster
 onto new machines when nothing else is left. Keys from age-keygen also work.
@@ -31,9 +31,13 @@ example after the first apply, use --record-signer.`,
 	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	f.addHosts(c)
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
+	out := c.Flags().String("out", "", "key file to write, as an alternative to FILE")
 	existing := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		path := args[0]
+		if (len(args) == 0) == (*out == "") {
+			return cmdline.Usagef("specify one key file, either as FILE or with --out")
+		}
+		path := append(args, *out)[0]
 		if *existing {
 			return recordSigner(c, f, *file, path)
 		}

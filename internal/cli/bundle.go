@@ -33,7 +33,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
   kubewright bundle show v1.37.3
   kubewright bundle verify
   kubewright bundle collect                  # charts and images of cluster.yaml
-  kubewright bundle export v1.37.3 --file v1.37.3.tar.zst
+  kubewright bundle export v1.37.3 --out v1.37.3.tar.zst
   kubewright bundle import v1.37.3.tar.zst   # at an air-gapped site
   cd ~/.local/share/kubewright &&
     skopeo inspect oci:bundles:registry.k8s.io/kube-apiserver:v1.37.3`,

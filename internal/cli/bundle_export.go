@@ -32,8 +32,8 @@ The file also holds the charts and images from "kubewright bundle collect", unle
 
 Content shared by several bundles is written once. The file appears only when it is complete.`,
 		Example: `  kubewright bundle export v1.37.3
-  kubewright bundle export v1.36.8 v1.37.3 --file upgrade.tar.zst
-  kubewright bundle export --file - | ssh site kubewright bundle import -`,
+  kubewright bundle export v1.36.8 v1.37.3 --out upgrade.tar.zst
+  kubewright bundle export --out - | ssh site kubewright bundle import -`,
 		RunE: func(c *cobra.Command, versions []string) error {
 			if err := checkOverwrite(file, otherContent); err != nil {
 				return err
@@ -69,7 +69,7 @@ Content shared by several bundles is written once. The file appears only when it
 			line.End()
 			if err != nil {
 				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
-					Elsewhere: "--file"})
+					Elsewhere: "--out"})
 			}
 			if file == "-" {
 				return nil
@@ -87,8 +87,9 @@ Content shared by several bundles is written once. The file appears only when it
 		},
 	}
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
-	c.Flags().StringVar(&file, "file", "",
+	c.Flags().StringVar(&file, "out", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
+	addFormerOutFlag(c, "file", "")
 	selected.add(c, "all")
 	return c
 }
@@ -111,7 +112,7 @@ func exportFileName(bundles []*bundle.Bundle) string {
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
 		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
-			return 0, cmdline.Usagef("standard output is a terminal: redirect it, or specify a file with --file")
+			return 0, cmdline.Usagef("standard output is a terminal: redirect it, or specify a file with --out")
 		}
 		return 0, write(stdout)
 	}

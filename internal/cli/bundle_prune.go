@@ -68,7 +68,7 @@ that command to finish.`,
 	}
 	platformFlag(c, &platform)
 	c.Flags().StringSliceVar(&collections, "collection", nil, "also remove the collection of this `cluster`")
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
 	return c
 }

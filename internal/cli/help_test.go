@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle/build"
@@ -92,4 +93,22 @@ func TestHelpHasGroups(t *testing.T) {
 		!slices.Equal(others, []string{"completion", "help", "version"}) {
 		t.Errorf("ungrouped commands are %q, %v:\n%s", others, err, out)
 	}
+}
+
+func TestFlagsAreSpelledAlikeInAllCommands(t *testing.T) {
+	writes := regexp.MustCompile(`file to write|(write|save) .*to this .?file`)
+	walk(newRoot(dependencies{}), func(c *cobra.Command) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Name == "yes" && f.Shorthand != "y" {
+				t.Errorf("%s has --yes without -y", c.CommandPath())
+			}
+			// The CA is not the result of "bundle push".
+			if writes.MatchString(f.Usage) != (f.Name == "out") && f.Name != "save-ca" {
+				t.Errorf("%s --%s, %q: output files, and only these, must use --out", c.CommandPath(), f.Name, f.Usage)
+			}
+			if f.Hidden && regexp.MustCompile(`--`+f.Name+`\b`).MatchString(c.Long+c.Example) {
+				t.Errorf("the help of %s mentions the hidden flag --%s", c.CommandPath(), f.Name)
+			}
+		})
+	})
 }

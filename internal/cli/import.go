@@ -22,7 +22,7 @@ import (
 
 func newImport() *cobra.Command {
 	var in importer.Input
-	var output string
+	var output, out string
 	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
@@ -45,7 +45,10 @@ written but does not yet pass "kubewright validate".`,
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return errors.New("missing SOURCE, the file to convert; --file is the cluster file to write")
+				return errors.New("missing SOURCE, the file to convert; --out is the cluster file to write")
+			}
+			if len(args) > 1 && out != "" {
+				return fmt.Errorf("two cluster files given (%s and --out %s); specify only one", args[1], out)
 			}
 			return cobra.MaximumNArgs(2)(c, args)
 		},
@@ -53,7 +56,7 @@ written but does not yet pass "kubewright validate".`,
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
-			in.File, in.Output = args[0], append(args, clusterFile)[1]
+			in.File, in.Output = args[0], append(args, cmp.Or(out, clusterFile))[1]
 			var wrong [2]error
 			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
 			in.Workers, wrong[1] = importedHosts("--worker", workers)
@@ -75,6 +78,8 @@ written but does not yet pass "kubewright validate".`,
 		},
 	}
 	f := c.Flags()
+	f.StringVar(&out, "out", "", "cluster file to write, as an alternative to FILE")
+	addFormerOutFlag(c, "file", "f")
 	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
 	f.StringVar(&in.Name, "name", "", "cluster name (default: from the source)")
 	f.StringVar(&in.User, "user", "", "SSH user (default: from the source)")

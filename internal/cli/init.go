@@ -37,7 +37,7 @@ HOST has the form ` + hostForm + `. ADDRESS is an IP address, a DNS name or a ra
 address, put the address in brackets. The first three hosts become control plane nodes, or only the first if there
 are fewer than three. With one or three hosts, the control plane nodes are also workers.
 
-FILE must end in .yaml, .yml or .json, or be - for standard output. For any other name, use --file. With --hosts or
+FILE must end in .yaml, .yml or .json, or be - for standard output. For any other name, use --out. With --hosts or
 --from-machines, a single argument is always treated as FILE.
 
 The file sets kubernetesVersion to the version of the newest bundle in the store, or else to the newest supported
@@ -105,7 +105,8 @@ configuration:
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&out, "file", "f", "", "cluster file to write (default "+clusterFile+")")
+	f.StringVar(&out, "out", "", "cluster file to write (default "+clusterFile+")")
+	addFormerOutFlag(c, "file", "f")
 	f.StringSliceVar(&hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
 	f.StringVar(&in.Name, "name", "kubernetes", "name of the cluster")
 	f.StringVar(&in.Version, "kubernetes", "",

@@ -18,7 +18,7 @@ import (
 const hostForm = "[NAME=][USER@]ADDRESS[:PORT]"
 
 // fileAndHosts splits the arguments of "kubewright init" into the output file and the hosts. The file parameter is the
-// value of --file, or empty. If flags specify the hosts, a single argument is the output file, whatever its name.
+// value of --out, or empty. If flags specify the hosts, a single argument is the output file, whatever its name.
 func fileAndHosts(file string, args []string, byFlags bool) (string, []string, error) {
 	var hosts []string
 	for _, arg := range args {

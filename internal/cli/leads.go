@@ -59,8 +59,7 @@ func flagHint(command, typed string, has func(flag string) bool) string {
 			return "--yes skips the confirmation prompt."
 		}
 	case "config", "c", "inventory", "i", "filename":
-		// For "bundle export", --file names an archive, not the cluster file.
-		if has("file") && command != "kubewright bundle export" {
+		if has("file") {
 			return "--file specifies the cluster file."
 		}
 	case "json", "format":

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
@@ -74,4 +76,9 @@ func classifyContent(content []byte) contentKind {
 		return kubeconfigContent
 	}
 	return otherContent
+}
+
+// addFormerOutFlag keeps a released spelling of --out working, hidden from the help.
+func addFormerOutFlag(c *cobra.Command, name, shorthand string) {
+	c.Flags().VarPF(c.Flag("out").Value, name, shorthand, "").Hidden = true
 }

@@ -82,14 +82,14 @@ func newRunsShow(output *string) *cobra.Command {
 		Long: `Shows the failures of a run (default: the latest) and its critical path: the chain of steps that
 determined the total time.
 
-With --html, it writes a self-contained HTML page with a timeline for each host. The page contains host names and
+With --out, it writes a self-contained HTML page with a timeline for each host. The page contains host names and
 their output, so the file is readable only by you.`,
 		Example: "  kubewright runs show\n  kubewright runs show 20261121-103000-1a2b3c\n" +
-			"  kubewright runs show --html run.html\n  kubewright runs show --html - > run.html",
+			"  kubewright runs show --out run.html\n  kubewright runs show --out - > run.html",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if html != "" && *output == "json" {
-				return cmdline.Usagef("--html and --output json cannot be used together")
+				return cmdline.Usagef("--out and --output json cannot be used together")
 			}
 			dir, err := runsDir()
 			if err != nil {
@@ -119,7 +119,8 @@ their output, so the file is readable only by you.`,
 			return report.Run(c.OutOrStdout(), args[0], r)
 		},
 	}
-	c.Flags().StringVar(&html, "html", "", "write an HTML timeline to this file, or - for standard output")
+	c.Flags().StringVar(&html, "out", "", "write an HTML timeline to this file, or - for standard output")
+	addFormerOutFlag(c, "html", "")
 	return c
 }
 

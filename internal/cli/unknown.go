@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,7 +66,7 @@ func explainFlags(c *cobra.Command, err error) error {
 			names = append(names, f.Name)
 		}
 	})
-	has := func(flag string) bool { return c.Flag(flag) != nil }
+	has := func(flag string) bool { return slices.Contains(names, flag) }
 	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, has), didYouMean(similar(name, names, "--"))))
 }
 
