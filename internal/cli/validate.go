@@ -21,10 +21,13 @@ func newValidate() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
-		Long: `Validates the cluster file (default cluster.yaml) and reports all errors at once, each with its line,
+		Long: `Validates the cluster file (default cluster.yaml) and reports the errors in it, each with its line,
 column, reason and expected value. It also warns about missing files, and about settings that have no effect or are
 probably mistakes. It reads the local files of manifests and charts, and reports the first error in each entry. It
 connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
+
+It reads no password, and does not check the size or content of other files. "kubewright plan" does both before it
+connects.
 
 With --print, it prints the file with defaults filled in and ranges expanded to one entry for each host. With
 --output json, that result is in the field "cluster".`,

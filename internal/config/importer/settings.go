@@ -30,7 +30,7 @@ const (
 	ownPlugin   = "configure this in the network plugin that you install"
 	noHooks     = "Kubewright does not run hook commands on hosts"
 	renewal     = "hosts renew their certificates automatically"
-	sshPassword = "Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key"
+	sshPassword = "SSH logins need a key; \"kubewright authorize\" uses the password to install one"
 
 	localBalancers  = "each worker runs a local load balancer unless endpoint.kind is set"
 	auditByDefault  = "Kubewright writes an audit log unless audit.disabled is true"
