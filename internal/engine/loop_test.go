@@ -162,37 +162,43 @@ func TestLoopRules(t *testing.T) {
 		"a failure ends the run": {op: scripted(round{Steps: loopSteps("a", "b"), Then: then("c")}),
 			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "m1: a is broken"},
 		"a retry repeats only what is left": {
-			op:       scripted(round{Steps: loopSteps("a", "b"), Retries: 2, Then: then("c")}),
+			op:       scripted(round{Steps: loopSteps("a", "b"), Partial: engine.Partial{Retries: 2}, Then: then("c")}),
 			failures: map[string]int{"b": 2}, want: "a, b fails, b fails, b, c"},
-		"retries are limited": {op: scripted(round{Steps: loopSteps("a"), Retries: 1, Then: then("b")}),
+		"retries are limited": {op: scripted(round{Steps: loopSteps("a"), Partial: engine.Partial{Retries: 1},
+			Then: then("b")}),
 			failures: map[string]int{"a": 2}, want: "a fails, a fails", wantErr: "a is broken"},
 		"a failure is explained": {op: scripted(round{Steps: loopSteps("a"),
-			Explain: func(err error) error { return fmt.Errorf("%w; try again", err) }}),
+			Partial: engine.Partial{Explain: func(err error) error { return fmt.Errorf("%w; try again", err) }}}),
 			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "a is broken; try again"},
 
-		"keep going reports the failure": {op: scripted(round{Steps: loopSteps("a"), KeepGoing: true, Then: then("b")}),
+		"keep going reports the failure": {op: scripted(round{Steps: loopSteps("a"),
+			Partial: engine.Partial{KeepGoing: true}, Then: then("b")}),
 			failures: map[string]int{"a": 1}, want: "a fails, b", wantErr: "a is broken"},
 		"keep going reports all failures": {
-			op:       scripted(round{Steps: loopSteps("a"), KeepGoing: true, Then: then("b")}),
+			op:       scripted(round{Steps: loopSteps("a"), Partial: engine.Partial{KeepGoing: true}, Then: then("b")}),
 			failures: map[string]int{"a": 1, "b": 1}, want: "a fails, b fails",
 			wantErr: "a is broken\nm1: b is broken"},
 		"keep going obeys an interrupt": {
-			op:          scripted(round{Steps: loopSteps("a", "b"), KeepGoing: true, Then: then("c")}),
+			op: scripted(round{Steps: loopSteps("a", "b"), Partial: engine.Partial{KeepGoing: true},
+				Then: then("c")}),
 			interruptIn: "a", want: "a", wantErr: "interrupted"},
 
 		"an interrupt ends the run": {op: scripted(round{Steps: loopSteps("a"), Then: then("b", "c")}),
 			interruptIn: "b", want: "a, b", wantErr: "interrupted"},
 		"an interrupt after an irreversible round is ignored": {
-			op:          scripted(round{Steps: loopSteps("a"), Irreversible: true, Then: then("b", "c")}),
+			op: scripted(round{Steps: loopSteps("a"), Partial: engine.Partial{Irreversible: true},
+				Then: then("b", "c")}),
 			interruptIn: "b", want: "a, b, c"},
 		"an irreversible round can itself be interrupted": {
-			op:          scripted(round{Steps: loopSteps("a", "b"), Irreversible: true, Then: then("c")}),
+			op: scripted(round{Steps: loopSteps("a", "b"), Partial: engine.Partial{Irreversible: true},
+				Then: then("c")}),
 			interruptIn: "a", want: "a", wantErr: "interrupted"},
 
 		"a refused step fails the round": {
-			op:   scripted(round{Steps: loopSteps("a"), Refused: refused, Then: then("b")}),
+			op:   scripted(round{Steps: loopSteps("a"), Partial: engine.Partial{Refused: refused}, Then: then("b")}),
 			want: "a", wantErr: "m2 is refused"},
-		"a refused step fails a round without work": {op: scripted(round{Refused: refused}), wantErr: "m2 is refused"},
+		"a refused step fails a round without work": {op: scripted(round{
+			Partial: engine.Partial{Refused: refused}}), wantErr: "m2 is refused"},
 
 		"the last step follows the verification": {op: scripted(completeRound(withLast)), want: "a, verify, last"},
 		"a failed verification records no success": {op: scripted(completeRound(withLast)),
@@ -211,12 +217,14 @@ func TestLoopRules(t *testing.T) {
 		"force does not override other findings": {force: true, wantErr: "impossible",
 			op: scripted(completeRound(loopSteps("a"), plan.Finding{Blocks: true, Message: "impossible"}))},
 
-		"an announced destructive change is retried": {op: scripted(round{Steps: loopSteps("destroy"), Retries: 1}),
+		"an announced destructive change is retried": {op: scripted(round{Steps: loopSteps("destroy"),
+			Partial: engine.Partial{Retries: 1}}),
 			failures: map[string]int{"destroy": 1}, want: "destroy fails, destroy"},
 		"an unannounced destructive change stops the run": {want: "a", wantErr: "not in the plan",
 			op: scripted(completeRound(loopSteps("a")), completeRound(loopSteps("b", "destroy")))},
 		"a retry neither drops nor adds steps": {want: "a fails, a, b",
-			op:       scripted(round{Steps: loopSteps("a", "b"), Retries: 2}, round{Steps: loopSteps("b", "destroy")}),
+			op: scripted(round{Steps: loopSteps("a", "b"),
+				Partial: engine.Partial{Retries: 2}}, round{Steps: loopSteps("b", "destroy")}),
 			failures: map[string]int{"a": 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -268,7 +276,8 @@ func TestNextOperationLearnsWhichStepsFailed(t *testing.T) {
 		loop := engine.Loop{Target: &loopTarget{failures: map[string]int{"fails": 1}},
 			Events: func(event.Event) {}}
 		_, err := loop.Run(t.Context(),
-			scripted(engine.Round{Steps: steps, Refused: []run.Failure{refused}, KeepGoing: true, Then: next}))
+			scripted(engine.Round{Steps: steps,
+				Partial: engine.Partial{Refused: []run.Failure{refused}, KeepGoing: true}, Then: next}))
 		want := []plan.StepID{refused.Step, steps[1].StepID, steps[2].StepID}
 		if err == nil || !slices.Equal(next.failed, want) {
 			t.Errorf("got the failed steps %v and the error %v, want %v and an error", next.failed, err, want)

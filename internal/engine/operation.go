@@ -14,7 +14,7 @@ import (
 type Operation interface {
 	// Needs states what the snapshot must contain.
 	Needs() Needs
-	// Next returns the steps to run. An error ends the operation.
+	// Next returns the steps to run. Its rounds are either all complete or all partial. An error ends the operation.
 	Next(Snapshot) (Round, error)
 }
 
@@ -34,9 +34,12 @@ type Round struct {
 	// removed. The loop repeats a complete round until no changes remain, and runs a partial round until it has
 	// succeeded once.
 	Complete *Complete
+	// Partial applies if Complete is nil.
+	Partial
+}
 
-	// The remaining fields apply to partial rounds.
-
+// Partial holds the settings of a round that describes only some changes.
+type Partial struct {
 	// Refused lists the steps that must not run, and why. They count as failed.
 	Refused []run.Failure
 	// Retries limits the further attempts after a failure. Each compares the same steps with the hosts again.
@@ -60,7 +63,7 @@ type Complete struct {
 	File     []byte
 	Restored history.Backup
 	// Last names the steps that record success. They run only when all other work is done, Hooks.Verify passes, and
-	// all manifests and charts are applied.
+	// Applications succeeds.
 	Last string
 	// Reversible is true if applying what the Last steps recorded earlier rolls the change back.
 	Reversible bool
@@ -71,8 +74,8 @@ type Complete struct {
 	Advanced func(Snapshot) bool
 	// Reminders holds the notes to show when no work is left.
 	Reminders []string
-	// SkipApplications leaves manifests and charts unchanged, as partial rounds always do.
-	SkipApplications bool
+	// Applications follows the last round. If it is nil, applications stay unchanged, as they do in partial rounds.
+	Applications Applications
 }
 
 // Hooks holds the optional callbacks of a run.

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/revisions"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -80,8 +81,8 @@ func removesClusterFile(c plan.ResourceChange) bool {
 
 // end records the result of the run. A run that changed nothing adds no revision, but may have found that an earlier
 // run's work is complete.
-func (r *Recorder) end(ctx context.Context, at *progress, err error) {
-	c := at.latest.Complete
+func (r *Recorder) end(ctx context.Context, x *Execution, err error) {
+	c := x.latest.Complete
 	if r == nil || !r.begun && (err != nil || c == nil || len(c.File) == 0) {
 		return
 	}
@@ -89,10 +90,10 @@ func (r *Recorder) end(ctx context.Context, at *progress, err error) {
 	if r.begun {
 		log = log.End(resultOf(ctx, err))
 	}
-	if at.latest.plan != nil {
-		log.Cluster, r.keepers = cmp.Or(log.Cluster, at.latest.ID), keepers(at.latest)
+	if x.latest.plan != nil {
+		log.Cluster, r.keepers = cmp.Or(log.Cluster, x.latest.ID), keepers(x.latest)
 	}
-	if at.latest.appliesApplications() && (err == nil || at.recordedSuccess) {
+	if x.latest.hasApplications() && (err == nil || x.recordedSuccess) {
 		if log = log.Converged(r.Spec); err == nil {
 			log.Inherited = ""
 		}
@@ -139,7 +140,7 @@ func (r *Recorder) onKeepers(ctx context.Context, write func(host string) error)
 
 // report warns once per host about a failed write, unless the run reports the cause anyway.
 func (r *Recorder) report(ctx context.Context, host string, err error) {
-	if err == nil || isLost(err) || ctx.Err() != nil || r.Fence.Superseded() != nil {
+	if err == nil || agent.IsLost(err) || ctx.Err() != nil || r.Fence.Superseded() != nil {
 		return
 	}
 	if _, again := r.warned.LoadOrStore(host, true); !again {

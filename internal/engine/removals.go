@@ -83,12 +83,12 @@ func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 }
 
 // safeguard obtains the confirmation and takes the backup that the first plan of an operation needs.
-func (l Loop) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
+func (x *Execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
 	if protected := r.protection(shown); protected != nil {
-		if l.ConfirmRemovals == nil {
+		if x.loop.ConfirmRemovals == nil {
 			return protected
 		}
-		if err := l.ConfirmRemovals(protected); err != nil {
+		if err := x.loop.ConfirmRemovals(protected); err != nil {
 			return err
 		}
 	}
@@ -96,11 +96,11 @@ func (l Loop) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) 
 	if len(removals) == 0 || len(r.Backup.Attempts) == 0 {
 		return nil
 	}
-	switch err := l.backUp(ctx, r.Backup.Attempts); {
+	switch err := x.backUp(ctx, r.Backup.Attempts); {
 	case err == nil, errors.Is(err, ErrInterrupted):
 		return err
-	case l.Force, r.onlyUnreachableHosts(removals): // replacing a dead host is a repair, which must stay possible
-		l.event(event.Event{Kind: event.Warning, Message: "continuing without a backup: " + err.Error()})
+	case x.loop.Force, r.onlyUnreachableHosts(removals): // replacing a dead host is a repair, and must stay possible
+		x.event(event.Event{Kind: event.Warning, Message: "continuing without a backup: " + err.Error()})
 		return nil
 	default:
 		return fmt.Errorf("nothing was changed, because the backup before removing %s failed: %w\n"+
@@ -120,19 +120,18 @@ func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
 
 // backUp runs the attempts until one succeeds. It does not observe them first: hosts may request the secrets
 // of only the steps that were observed last, and those of the confirmed plan have yet to run.
-func (l Loop) backUp(ctx context.Context, attempts []plan.Step) error {
-	l.Recorder = nil // a backup does not change the cluster
+func (x *Execution) backUp(ctx context.Context, attempts []plan.Step) error {
+	separate := Execution{loop: x.loop}
+	separate.loop.Recorder = nil // a backup does not change the cluster
 	var failures []string
 	for _, s := range attempts {
 		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{{Step: s, ID: s.StepID,
 			Changes: []plan.ResourceChange{{Resource: s.Resources[0].ID(), Action: plan.Create}}}}}
-		l.event(event.Event{Kind: event.RoundStarted, Total: 1})
-		var at progress
-		if err := l.runSteps(ctx, &at, p); err != nil {
+		result, err := separate.RunRound(ctx, p)
+		if err != nil {
 			return err
 		}
-		err := partialError(p, at.result, nil)
-		if err == nil {
+		if err = partialError(p, result, nil); err == nil {
 			return nil
 		}
 		failures = append(failures, err.Error())

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/applications"
 )
 
 // Apply makes the cluster match the cluster file.
@@ -75,10 +76,11 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
-		Reversible:       !upgrade.ChangesMinor(c, v.Hosts),
-		SkipApplications: a.restored != nil, File: a.File, Restored: a.backup}
+		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
+	} else if a.restored == nil {
+		whole.Applications = applications.Apply{}
 	}
 	steps, ofFiles := all.DropConflictingFiles(c, steps)
 	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}

@@ -68,11 +68,10 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 	}
 	r := engine.Round{
 		Findings: slices.Concat(v.RefusedRenames, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)),
-		Minor:    true,
-		Explain: func(err error) error {
+		Partial: engine.Partial{Minor: true, Explain: func(err error) error {
 			return fmt.Errorf("%s: not removed from the inventory of every control plane: %w",
 				strings.Join(names, ", "), err)
-		},
+		}},
 	}
 	named := func(h facts.InventoryHost) bool { return slices.Contains(names, h.Name) }
 	for _, s := range steps {

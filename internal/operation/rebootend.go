@@ -23,7 +23,7 @@ func (settleReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, explainReboot(err)
 	}
-	return engine.Round{Minor: true, Explain: explainReboot, Steps: []plan.Step{{
+	return engine.Round{Partial: engine.Partial{Minor: true, Explain: explainReboot}, Steps: []plan.Step{{
 		StepID: plan.StepID{Host: host, Name: "add-ons"},
 		Health: plan.Health{Ensures: component.AsProbes(all.Declared().Rollouts(v.Cluster, api))},
 	}}}, nil
@@ -42,10 +42,10 @@ func (closeReboot) Needs() engine.Needs { return engine.Needs{} }
 
 func (closeReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	// The advice is not to repeat the command, which would start afresh if only a reply was lost.
-	return engine.Round{Minor: true, Steps: closingSteps(v), Explain: func(err error) error {
+	return engine.Round{Steps: closingSteps(v), Partial: engine.Partial{Minor: true, Explain: func(err error) error {
 		return fmt.Errorf("all hosts have rebooted, but the request may still count as unfinished: %w\nTo close it, run "+
 			"\"kubewright node reboot --cancel\"", err)
-	}}, nil
+	}}}, nil
 }
 
 // CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, and closes its record.

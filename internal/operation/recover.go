@@ -115,25 +115,28 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 	switch r.stage {
 	case stopOthers:
 		if r.resumed {
-			return engine.Round{Then: r.at(relist), Irreversible: true}, nil
+			return engine.Round{Then: r.at(relist), Partial: engine.Partial{Irreversible: true}}, nil
 		}
-		return engine.Round{Steps: r.in.StopOthers(), Then: r.at(forceNewCluster), Irreversible: true,
-			Explain: advise(resumeAdvice)}, nil
+		return engine.Round{Steps: r.in.StopOthers(), Then: r.at(forceNewCluster),
+			Partial: engine.Partial{Irreversible: true, Explain: advise(resumeAdvice)}}, nil
 	case forceNewCluster:
 		steps, err := etcd.Recovery(r.in)
-		return engine.Round{Steps: steps, Then: r.at(relist), Explain: advise(resumeAdvice)}, err
+		return engine.Round{Steps: steps, Then: r.at(relist),
+			Partial: engine.Partial{Explain: advise(resumeAdvice)}}, err
 	case relist:
-		return engine.Round{Steps: r.in.Relisting(v.Time), Then: r.at(restartNormally), KeepGoing: true,
-			Explain: advise("That control plane may miss changes until it restarts: after etcd is recovered, reboot " +
-				"it and run \"kubewright apply\"")}, nil
+		return engine.Round{Steps: r.in.Relisting(v.Time), Then: r.at(restartNormally),
+			Partial: engine.Partial{KeepGoing: true,
+				Explain: advise("That control plane may miss changes until it restarts: after etcd is " +
+					"recovered, reboot it and run \"kubewright apply\"")}}, nil
 	case restartNormally:
 		restart, err := r.in.RestartNormally()
 		steps := []plan.Step{restart}
 		if r.resumed {
 			steps = append(r.in.StopOthers(), restart)
 		}
-		return engine.Round{Steps: steps, Then: r.at(checkQuorum), Explain: advise("The member may still drop all " +
-			"other members each time it starts: run the same command again before anything else")}, err
+		return engine.Round{Steps: steps, Then: r.at(checkQuorum),
+			Partial: engine.Partial{Explain: advise("The member may still drop all " +
+				"other members each time it starts: run the same command again before anything else")}}, err
 	}
 	host, name := r.in.Host.Name, r.in.Etcd.Name
 	f, answered := v.Hosts[host]

@@ -55,7 +55,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	// majority of them while this run is still working.
 	others := plan.Condition{Name: "the other hosts, because hosts whose locks the run needs are reset last",
 		Ended: true}
-	round := engine.Round{KeepGoing: true}
+	round := engine.Round{Partial: engine.Partial{KeepGoing: true}}
 	var former []string
 	for _, name := range scope.named {
 		id := plan.StepID{Host: name, Name: resetStep}

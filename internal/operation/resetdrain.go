@@ -31,9 +31,9 @@ func (r Reset) nodesToDrain(v engine.Snapshot, scope resetScope) (drained, undra
 // installs the hosts again, or removes them.
 func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, error) {
 	executor, api, err := readyAPI(v)
-	round := engine.Round{Then: Reset{Hosts: r.Hosts, SkipDrain: true},
-		Explain: advise("No host was reset. Run the command again, or pass --skip-drain to kill the remaining Pods; " +
-			"to keep a node instead, run \"kubewright node uncordon\"")}
+	round := engine.Round{Then: Reset{Hosts: r.Hosts, SkipDrain: true}}
+	round.Explain = advise("No host was reset. Run the command again, or pass --skip-drain to kill the remaining " +
+		"Pods; to keep a node instead, run \"kubewright node uncordon\"")
 	for _, name := range r.Hosts { // deletion protection must refuse the reset before any Pod is evicted
 		round.Removes = append(round.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
 	}

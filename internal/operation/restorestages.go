@@ -77,7 +77,7 @@ func (r restoration) Needs() engine.Needs {
 }
 
 func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
-	round := engine.Round{Retries: stageRetries, Then: r.at(r.stage + 1)}
+	round := engine.Round{Partial: engine.Partial{Retries: stageRetries}, Then: r.at(r.stage + 1)}
 	switch r.stage {
 	case fetchBackup:
 		whole, err := r.restoredCluster(v) // find blockers now, not after everything has been stopped

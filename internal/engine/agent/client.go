@@ -39,6 +39,12 @@ type Keys interface {
 	Secret(ctx context.Context, host string, of resource.ID, name string) ([]byte, error)
 }
 
+// IsLost reports whether err is or wraps a LostError.
+func IsLost(err error) bool {
+	_, lost := errors.AsType[*LostError](err)
+	return lost
+}
+
 // LostError reports that the agent exited or the connection to it broke. The operation in progress may or may not have
 // completed.
 type LostError struct {

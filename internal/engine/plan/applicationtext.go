@@ -5,10 +5,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// maxApplicationChanges is the number of changes shown for a manifest or chart without --full, apart from deletions.
+// maxApplicationChanges is the number of changes shown for an application without --full, apart from deletions.
 const maxApplicationChanges = 10
 
-// applicationChange writes the change of a manifest or chart, which is one resource for many objects.
+// applicationChange writes the change of an application, which is one resource for many objects.
 func (t *textWriter) applicationChange(r ResourceChange) {
 	if r.Action == Create {
 		t.printf(green, "    + %s\n", r.Resource)

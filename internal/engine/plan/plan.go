@@ -78,7 +78,7 @@ func (s *StepChange) Work() bool { return len(s.Changes) > 0 || len(s.Unhealthy)
 // Plan is the difference between the observed and the desired state.
 type Plan struct {
 	// Steps lists the steps that have work or something to report, ordered by host and then by step. Those of
-	// manifests and charts come last.
+	// applications come last.
 	Steps []StepChange `json:"steps"`
 	// Problems holds the findings made while planning.
 	Problems []Finding `json:"problems,omitempty"`
@@ -93,7 +93,7 @@ type Plan struct {
 	// Graph holds all steps, including those without changes, because other steps depend on them.
 	Graph []Step `json:"-"`
 	// Failed holds the steps of Graph that count as failed without running, each with the reason to give for skipping
-	// its dependents. Only Plan.NextApplications sets it.
+	// its dependents. Only plans of applications have such steps.
 	Failed map[StepID]error `json:"-"`
 }
 

@@ -24,7 +24,7 @@ type Saved struct {
 	Bundle     string `json:"bundle"`
 	// OtherBundles holds the digests of the bundles for the hosts of other platforms, by platform.
 	OtherBundles map[string]string `json:"otherBundles,omitempty"`
-	// Applications is the digest of the contents of manifests and charts. The plan's own digest misses changes that it
+	// Applications is the digest of the contents of applications. The plan's own digest misses changes that it
 	// does not show, such as those in Secrets.
 	Applications string `json:"applications,omitempty"`
 	// Digest is the result of Plan.Digest.
@@ -33,7 +33,7 @@ type Saved struct {
 }
 
 // Save completes s with the plan's digest and totals. It fails if the plan is incomplete or blocked, unless that
-// concerns only manifests and charts.
+// concerns only applications.
 func (p *Plan) Save(s Saved) (Saved, error) {
 	own := p.WithoutApplications()
 	n := own.Counts()

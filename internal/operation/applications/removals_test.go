@@ -1,4 +1,4 @@
-package engine_test
+package applications_test
 
 import (
 	"context"
@@ -113,7 +113,8 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		c.fails, c.backup.Unavailable = "bad", "no etcd"
 		c.findings = []plan.Finding{{Message: "wrong", Blocks: tc.blocked}}
 		for step := range strings.FieldsSeq(tc.attempts) {
-			c.backup.Attempts = append(c.backup.Attempts, loopSteps(step)...)
+			c.backup.Attempts = append(c.backup.Attempts, plan.Step{StepID: plan.StepID{Host: "m1", Name: step},
+				Resources: []resource.Resource{stepResource{name: step}}})
 		}
 		c.snapshot.Leaving = []facts.Leaver{{InventoryHost: facts.InventoryHost{Name: "x"}}}
 		if tc.reachable {

@@ -1,4 +1,4 @@
-package engine_test
+package applications_test
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/operation/applications"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -94,8 +95,11 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	if c.finished("one") {
 		steps = append(steps, step("two", ""))
 	}
-	return engine.Round{Steps: steps, Findings: c.findings,
-		Complete: &engine.Complete{Hosts: []string{"m1", "m2"}, Last: "last", SkipApplications: c.skip}}, nil
+	whole := &engine.Complete{Hosts: []string{"m1", "m2"}, Last: "last"}
+	if !c.skip {
+		whole.Applications = applications.Apply{}
+	}
+	return engine.Round{Steps: steps, Findings: c.findings, Complete: whole}, nil
 }
 
 func (c *stagedCluster) finished(step string) bool { return slices.Contains(c.done, step) }
@@ -328,7 +332,7 @@ func TestUnconfirmedApplicationsDoNotRun(t *testing.T) {
 				return nil
 			})}
 		_, err := engine.Loop{Target: c, Events: func(event.Event) {}}.Run(t.Context(), c)
-		if _, failed := errors.AsType[*engine.ApplicationsError](err); !failed || len(c.log) > 0 {
+		if _, failed := errors.AsType[*applications.Error](err); !failed || len(c.log) > 0 {
 			t.Errorf("got %v and the error %v, want no changes and a failed application", c.log, err)
 		}
 	})

@@ -1,0 +1,186 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// maxRounds limits how often one operation is planned and run. Operations that need many rounds make progress in each.
+const maxRounds = 70
+
+// runComplete brings the cluster up to date, then runs the applications, and records success if both succeed.
+func (x *Execution) runComplete(ctx context.Context) error {
+	last, err := x.converge(ctx)
+	applicationsErr := x.runApplications(ctx, err)
+	if p := x.latest.plan; err == nil && p != nil && len(p.Missing) > 0 { // a host was lost meanwhile
+		err = &IncompleteError{Plan: p}
+	}
+	if applicationsErr != nil {
+		return errors.Join(err, applicationsErr)
+	}
+	if last != nil {
+		if err := x.recordSuccess(ctx, last); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// converge runs and plans rounds until no work is left. It returns the plan of the Complete.Last steps if they are due,
+// which they can be despite an error about unreachable hosts.
+func (x *Execution) converge(ctx context.Context) (last *plan.Plan, err error) {
+	changed := map[string]bool{}
+	for range maxRounds {
+		if err := x.admit(); err != nil {
+			return nil, err
+		}
+		p, c := x.latest.plan, x.latest.Complete
+		for i := range p.Steps {
+			if p.Steps[i].Work() {
+				changed[p.Steps[i].Host] = true
+			}
+		}
+		if p.Empty() || onlyLastLeft(p, c.Last) {
+			if x.loop.Verify != nil {
+				if err := x.loop.Verify(ctx, changed, x.latest.canRollBack); err != nil {
+					return nil, err
+				}
+			}
+			last = new(*p)
+			p.Steps = withoutStep(slices.Clone(p.Steps), c.Last)
+		}
+		if countWork(p) == 0 {
+			return last, x.nothingLeft()
+		}
+		if err := x.runWork(ctx, p, c.Advanced); err != nil {
+			return nil, err
+		}
+		if err := x.Replan(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf(
+		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
+}
+
+// runWork runs a plan, and returns an error if another round would not get further; see Complete.Advanced.
+func (x *Execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Snapshot) bool) error {
+	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
+	if err := x.runSteps(ctx, p); err != nil {
+		return err
+	}
+	if x.result.Done == 0 || hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced)) {
+		return &IncompleteError{p, x.result, x.latest.canRollBack}
+	}
+	return nil
+}
+
+// holdsNow reports whether a fresh snapshot, without details, meets a condition.
+func (x *Execution) holdsNow(ctx context.Context, condition func(Snapshot) bool) bool {
+	if x.loop.Target.Refresh(ctx) != nil {
+		return false
+	}
+	needs := x.op.Needs()
+	needs.Details = nil
+	now, err := x.loop.Target.Snapshot(ctx, needs)
+	return err == nil && condition(now)
+}
+
+// recordSuccess runs the plan of the Complete.Last steps. They change nothing else, so no further plan follows.
+func (x *Execution) recordSuccess(ctx context.Context, p *plan.Plan) (err error) {
+	p.Missing = x.latest.plan.Missing // includes the hosts that were lost during the applications
+	p.Steps = slices.DeleteFunc(p.Steps, func(s plan.StepChange) bool { return p.Missing[s.Host] != "" })
+	if countWork(p) > 0 {
+		err = x.runWork(ctx, p, nil)
+	}
+	x.recordedSuccess = err == nil
+	return err
+}
+
+// nothingLeft returns the result of an operation whose latest plan has no work.
+func (x *Execution) nothingLeft() error {
+	p := x.latest.plan
+	for _, note := range x.latest.Complete.Reminders {
+		x.event(event.Event{Kind: event.Note, Message: note})
+	}
+	if p.Empty() {
+		return nil
+	}
+	return &IncompleteError{p, x.result, x.latest.canRollBack}
+}
+
+// hasPermanentFailure reports whether a step failed in a way that planning and running again would only repeat. Some
+// failures are temporary: another host can take over the cluster-wide steps of a lost host, and repairs just made may
+// allow a disruption that was refused as unsafe.
+func hasPermanentFailure(r run.Result) bool {
+	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
+		_, forNow := errors.AsType[run.BlockedForNowError](f.Err)
+		return !agent.IsLost(f.Err) && !forNow && !errors.Is(f.Err, run.ErrHostLost) &&
+			!errors.Is(f.Err, run.ErrUnknown) && !errors.Is(f.Err, run.ErrUnsafe)
+	})
+}
+
+// planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
+func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
+	c := next.Complete
+	in.Hosts, in.Missing = c.Hosts, map[string]string{}
+	maps.Copy(in.Missing, next.Missing)
+	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
+	var failed map[string]error
+	if in.Found, failed, err = x.Compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
+		return err
+	}
+	for host, err := range failed {
+		in.Missing[host] = err.Error()
+	}
+	if next.plan, err = plan.Make(in); err != nil {
+		return err
+	}
+	next.canRollBack = deferLast(next.plan, c.Last) && c.Reversible
+	if c.Only != "" {
+		next.plan.Steps = slices.DeleteFunc(next.plan.Steps, func(s plan.StepChange) bool { return s.Name != c.Only })
+	}
+	return nil
+}
+
+// deferLast removes the steps with the given name from a plan while the plan has any other work, so that they run
+// last. Unreachable hosts do not delay them, because among thousands of hosts one is always down. It reports whether
+// these steps replace the content of an existing file.
+func deferLast(p *plan.Plan, name string) (replaces bool) {
+	left := p.Blocked()
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		if s.Name != name {
+			left = left || s.Work() || len(s.Unknown)+len(s.Blocked) > 0
+			continue
+		}
+		replaces = replaces || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
+			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
+				return c.What == "content"
+			})
+		})
+	}
+	if left {
+		p.Steps = withoutStep(p.Steps, name)
+	}
+	return replaces
+}
+
+// onlyLastLeft reports whether the steps with the given name are the only ones that have work.
+func onlyLastLeft(p *plan.Plan, name string) bool {
+	work := func(s plan.StepChange) bool { return s.Work() }
+	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutStep(slices.Clone(p.Steps), name), work)
+}
+
+func withoutStep(steps []plan.StepChange, name string) []plan.StepChange {
+	return slices.DeleteFunc(steps, func(s plan.StepChange) bool { return s.Name == name })
+}

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// roundError marks the failure of a partial round, as opposed to an interrupt or a refusal to go on.
+type roundError struct{ error }
+
+func (e roundError) Unwrap() error { return e.error }
+
+func (r Partial) explain(err error) error {
+	if r.Explain == nil {
+		return err
+	}
+	return r.Explain(err)
+}
+
+// runPartial runs the latest round until it has succeeded once, or has no retries left.
+func (x *Execution) runPartial(ctx context.Context) error {
+	for retries := x.latest.Retries; ; retries-- {
+		err := x.attempt(ctx)
+		if _, failed := errors.AsType[roundError](err); !failed || retries <= 0 {
+			return err
+		}
+		// A retry keeps its steps. With fresh facts, the operation could drop a step that failed halfway, or whose host
+		// was lost, and the steps that depend on it would run.
+		if err := x.refresh(ctx); err != nil {
+			return err
+		}
+		if err := x.plan(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (x *Execution) attempt(ctx context.Context) error {
+	if err := x.admit(); err != nil {
+		return err
+	}
+	p, refused := x.latest.plan, x.latest.Refused
+	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
+		return nil
+	}
+	if !x.latest.Minor {
+		x.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
+	}
+	for _, f := range refused {
+		x.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
+		x.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})
+	}
+	if err := x.runSteps(ctx, p); err != nil {
+		return err
+	}
+	for _, f := range slices.Concat(refused, x.result.Failed, x.result.Skipped) {
+		x.failed = append(x.failed, f.Step)
+	}
+	if err := partialError(p, x.result, refused); err != nil {
+		return roundError{err}
+	}
+	return nil
+}
+
+// planPartial plans a partial round. It fails if the state of any resource cannot be observed.
+func (x *Execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error) {
+	var observed, unobserved []string
+	seen := map[string]bool{}
+	for _, s := range in.Steps {
+		if seen[s.Host] {
+			continue
+		}
+		seen[s.Host], in.Hosts = true, append(in.Hosts, s.Host)
+		if s.Action == (plan.Reset{WithData: true}) { // a host whose records are unreadable can still be reset
+			unobserved = append(unobserved, s.Host)
+		} else {
+			observed = append(observed, s.Host)
+		}
+	}
+	found, failed, err := x.Compare(ctx, in.Steps, observed, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range observed {
+		if err := failed[host]; err != nil {
+			return nil, onHost(host, err)
+		}
+	}
+	for _, host := range unobserved {
+		found[host] = plan.Difference{}
+	}
+	in.Found = found
+	p, err := plan.Make(in)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range p.Steps {
+		for _, r := range c.Unknown {
+			return nil, fmt.Errorf("%s: %s: %w: %s", c.Host, r.Resource, run.ErrUnknown, r.Text)
+		}
+	}
+	return p, nil
+}

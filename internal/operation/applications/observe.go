@@ -1,0 +1,107 @@
+package applications
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// observeTime limits the observation of one application, in which every dry run may wait for a webhook.
+	// Resources have shorter limits of their own, with better messages.
+	observeTime = 4 * time.Minute
+	// previewTime limits the observation of all applications for the first plan, which delays the cluster.
+	previewTime = 5 * time.Minute
+	// maxObservers is the number of applications that are observed at a time.
+	maxObservers = 8
+)
+
+// Plan implements engine.Applications.
+func (Apply) Plan(ctx context.Context, x *engine.Execution) *plan.Plan {
+	ctx, cancel := context.WithTimeoutCause(ctx, previewTime,
+		fmt.Errorf("manifests and charts took more than %s to compare; \"kubewright status\" reports webhooks that "+
+			"do not respond", previewTime))
+	defer cancel()
+	p, _ := observe(ctx, x, nil)
+	return p
+}
+
+// observe observes the application steps that have not ended, and reports whether one of their hosts was
+// lost. It makes one request for each step name, so that an error concerns only those steps.
+func observe(ctx context.Context, x *engine.Execution, ended map[plan.StepID]error) (p *plan.Plan, lost bool) {
+	held, byName := x.HeldBack(), map[string][]plan.Step{}
+	for _, s := range held.Steps {
+		// The cleanup after a step is found by observing that step, even if it has ended.
+		if _, over := ended[s.StepID]; (!over || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {
+			byName[s.Name] = append(byName[s.Name], s)
+		}
+	}
+	found := map[plan.StepID]plan.Difference{}
+	var mu sync.Mutex
+	var observers errgroup.Group
+	observers.SetLimit(maxObservers)
+	for _, steps := range byName {
+		observers.Go(func() error {
+			observed, failed := observeSteps(ctx, x, steps)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, s := range steps {
+				d, ok := observed[s.Host]
+				if !ok {
+					d, lost = unobserved(s, failed[s.Host]), lost || agent.IsLost(failed[s.Host])
+				}
+				found[s.StepID] = d
+			}
+			return nil
+		})
+	}
+	_ = observers.Wait() // the plan reports the errors
+	return plan.OfApplications(held.Steps, held.Findings, found), lost
+}
+
+// observeSteps returns, for the host of each step, either how it differs from the step or an error. Only
+// the orphans that a step replaces are removed.
+func observeSteps(ctx context.Context, x *engine.Execution, steps []plan.Step) (map[string]plan.Difference,
+	map[string]error) {
+	limited, cancel := context.WithTimeoutCause(ctx, observeTime,
+		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
+			observeTime))
+	defer cancel()
+	byHost := plan.IndexByHost(steps)
+	hosts := byHost.Hosts()
+	found, failed, err := x.Compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
+		return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
+			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.HeldBack().Wants(host, id)
+		})
+	})
+	for _, host := range hosts {
+		if limited.Err() != nil {
+			failed[host] = context.Cause(limited)
+		} else if failed[host] == nil {
+			failed[host] = err
+		}
+	}
+	return found, failed
+}
+
+// unobserved returns the difference of a step whose observation failed as a whole.
+func unobserved(s plan.Step, err error) plan.Difference {
+	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
+	for _, r := range s.Resources {
+		o.Resources[r.ID().String()] = resource.Observed{State: resource.Unknown, Reason: fmt.Sprint(err)}
+	}
+	if len(s.Resources) == 0 {
+		o.Unhealthy[s.Ensures[0].ID().String()] = condition.New(condition.NotChecked, s.Name, fmt.Sprint(err))
+	}
+	return new(plan.Comparison).Compare([]plan.Step{s}, o)
+}

@@ -1,0 +1,135 @@
+package applications
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// appliesEntry reports whether the step belongs to a single manifest or chart.
+func appliesEntry(s plan.Step) bool { return s.Application != "" && s.Application != s.Name }
+
+// isStuck reports whether the step cannot start, because a resource is blocked or could not be observed.
+func isStuck(s *plan.StepChange) bool { return len(s.Unknown)+len(s.Blocked) > 0 }
+
+// unfinished returns the steps that have work or cannot start.
+func unfinished(p *plan.Plan) map[plan.StepID]*plan.StepChange {
+	left := map[plan.StepID]*plan.StepChange{}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.Work() || isStuck(s) {
+			left[s.StepID] = s
+		}
+	}
+	return left
+}
+
+// blockedSteps returns the reason for each unfinished step of p, a plan of applications, that must not run. A
+// finding about an application blocks all its steps. The cluster's plan may block the host of a step.
+func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
+	byName := map[string]error{}
+	for _, f := range p.Problems {
+		if f.Blocks {
+			byName[f.Application] = errors.Join(byName[f.Application], errors.New(f.String()))
+		}
+	}
+	blocked, hosts, left := map[plan.StepID]error{}, cluster.BlockedHosts(), unfinished(p)
+	for _, s := range p.Graph {
+		switch why := cmp.Or(hosts[""], hosts[s.Host], cluster.Missing[s.Host]); {
+		case byName[s.Application] != nil:
+			blocked[s.StepID] = byName[s.Application]
+		case s.Unavailable(), why != "" && left[s.StepID] != nil:
+			blocked[s.StepID] = fmt.Errorf("not started on %s: %s", s.Host, cmp.Or(why, "the host is blocked"))
+		}
+	}
+	return blocked
+}
+
+// nextRound returns the plan of the application steps of p that run next, or nil if none can. The ended map
+// holds the steps that must not run again, with the error of those that failed. The cluster's plan tells which other
+// prerequisites are met: its steps with work left count as failed.
+//
+// A step is left out until the application steps that it requires have ended, so that it can be observed again after
+// them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
+// several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
+func nextRound(p, cluster *plan.Plan, ended map[plan.StepID]error) (*plan.Plan, error) {
+	left := unfinished(p)
+	for id := range ended {
+		delete(left, id)
+	}
+	later := dependents(p.Graph, left)
+	var shared, entries, stuck []plan.StepChange
+	for _, s := range p.Graph {
+		switch c := left[s.StepID]; {
+		case c == nil || later[s.StepID]:
+		case isStuck(c):
+			stuck = append(stuck, *c)
+		case appliesEntry(s):
+			entries = append(entries, *c)
+		default:
+			shared = append(shared, *c)
+		}
+	}
+	next := &plan.Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: failures(cluster)}
+	for _, steps := range [][]plan.StepChange{shared, entries, stuck} {
+		if len(next.Steps) == 0 {
+			next.Steps = steps
+		}
+	}
+	if len(next.Steps) == 0 {
+		return nil, nil
+	}
+	for _, s := range slices.Concat(cluster.Graph, p.Graph) {
+		if ended[s.StepID] != nil {
+			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
+		}
+		// Only the order is needed. The steps that run have their resources in next.Steps.
+		step := plan.Step{StepID: s.StepID, Order: plan.Order{Requires: s.Requires}}
+		if s.Application != "" {
+			step, step.Resources = s, nil
+		}
+		next.Graph = append(next.Graph, step)
+	}
+	if err := plan.Check(next.Graph, next.Groups); err != nil {
+		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
+	}
+	return next, nil
+}
+
+// failures returns the reason for each step of the plan that is not known to be done.
+func failures(p *plan.Plan) map[plan.StepID]error {
+	failed, left := map[plan.StepID]error{}, unfinished(p)
+	for _, s := range p.Graph {
+		if _, missing := p.Missing[s.Host]; missing {
+			failed[s.StepID] = fmt.Errorf("%s is unreachable", s.Host)
+		} else if s.Unavailable() || left[s.StepID] != nil {
+			failed[s.StepID] = fmt.Errorf("step %q is not done on %s", plan.DisplayName(s.Name), s.Host)
+		}
+	}
+	return failed
+}
+
+// dependents returns the steps that require one of the given steps, directly or indirectly.
+func dependents(steps []plan.Step, of map[plan.StepID]*plan.StepChange) map[plan.StepID]bool {
+	requiredBy := map[plan.StepID][]plan.StepID{}
+	for _, s := range steps {
+		for _, c := range s.Requires {
+			for _, id := range c.Of {
+				requiredBy[id] = append(requiredBy[id], s.StepID)
+			}
+		}
+	}
+	var queue []plan.StepID
+	for id := range of {
+		queue = append(queue, requiredBy[id]...)
+	}
+	found := map[plan.StepID]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if id := queue[0]; !found[id] {
+			found[id], queue = true, append(queue, requiredBy[id]...)
+		}
+	}
+	return found
+}
