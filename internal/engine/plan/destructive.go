@@ -60,12 +60,15 @@ type Announcement struct {
 	leaving map[string]bool
 	// incomplete holds the hosts whose steps could not all be computed, so the plan did not show their cleanup.
 	incomplete map[string]bool
+	// unobserved holds the resources whose changes the plan could not show.
+	unobserved map[target]bool
 }
 
 // Announcement returns the destructive changes that the plan shows. A destructive resource that could not be observed
 // counts as shown if its host has a warning.
 func (p *Plan) Announcement() Announcement {
-	a := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{}}
+	a := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{},
+		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
 		warned[f.Host] = warned[f.Host] || f.Careful && f.Host != ""
@@ -91,6 +94,7 @@ func (p *Plan) Announcement() Announcement {
 			a.targets[target{host: s.Host, id: e.Fix}] = true
 		}
 		for _, r := range s.Unknown {
+			a.unobserved[s.target(r.Resource)] = true
 			if t := s.target(r.Resource); warned[t.host] {
 				a.targets[t] = true
 			}
@@ -123,15 +127,19 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 // unannouncedDeletions returns a blocking finding if a step deletes more than the user saw.
 func (a Announcement) unannouncedDeletions(s *StepChange) []Finding {
 	var names []string
+	remedy := `Run "kubewright plan" to review them, then apply again`
 	for _, t := range s.deletions() {
 		if !a.targets[t] {
 			names = append(names, t.object)
+			if a.unobserved[s.target(t.id)] {
+				remedy = "The API could not be queried when the plan was made, but responds now. A second " +
+					`"kubewright apply" shows the deletions and finishes the work`
+			}
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
 	return []Finding{{Blocks: true, Application: s.Application,
-		Message: "stopped before deletions that were not in the plan: " + words.Join(names, maxNames),
-		Remedy:  "Run \"kubewright plan\" to review them, then apply again"}}
+		Message: "stopped before deletions that were not in the plan: " + words.Join(names, maxNames), Remedy: remedy}}
 }

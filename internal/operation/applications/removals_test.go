@@ -153,3 +153,24 @@ func TestLaterRoundsPruneNothingUnannounced(t *testing.T) {
 		t.Errorf("ran %q and returned %v", c.log, err)
 	}
 }
+
+func TestDeletionsHiddenByADeadAPIAskForASecondApply(t *testing.T) {
+	for _, dead := range []bool{true, false} {
+		c := &removingCluster{}
+		c.observe = observing("manifest a", func(c *stagedCluster, _ context.Context, o *resource.Observed) error {
+			if c.finished("one") {
+				*o = o.WithDetails([]resource.Change{{What: "Deployment web", Action: resource.Delete}})
+			} else if dead {
+				*o = resource.Observed{State: resource.Unknown, Reason: "connection refused"}
+			}
+			return nil
+		})
+		_, err := c.run(t, engine.Loop{})
+		if err == nil || c.finished("manifest a") || strings.Contains(err.Error(), "responds now. A second") != dead {
+			t.Errorf("API dead: %t: the first apply ran %q and returned %v", dead, c.log, err)
+		}
+		if _, err := c.run(t, engine.Loop{}); err != nil || !c.finished("manifest a") {
+			t.Errorf("API dead: %t: the second apply ran %q and returned %v", dead, c.log, err)
+		}
+	}
+}
