@@ -75,6 +75,9 @@ func TestSteps(t *testing.T) {
 			if names = append(names, s.Name); s.Unavailable() {
 				names[len(names)-1] += "!"
 			}
+			if len(s.Ensures) > 0 && s.Timeout != s.Ensures[0].(helm.Ready).Timeout {
+				t.Errorf("%s: step %s has the timeout %s, want that of its chart", name, s.Name, s.Timeout)
+			}
 			if s.Application == "" {
 				t.Errorf("%s: step %s could block the cluster", name, s.Name)
 			}

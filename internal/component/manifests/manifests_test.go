@@ -33,6 +33,9 @@ func TestSteps(t *testing.T) {
 		!slices.Contains(web.Provides, component.ApplicationReady("web")) {
 		t.Errorf("steps = %+v", steps)
 	}
+	if want := web.Ensures[0].(resource.Slow).Takes(); web.Timeout != want {
+		t.Errorf("the step has the timeout %s, want the entry's %s", web.Timeout, want)
+	}
 	if kinds.TraitsOf(removed.Resources[0].ID()).Risk != resource.RiskPrune ||
 		removed.Application != manifests.RemovedStep || len(removed.Requires[0].Of) != 2 {
 		t.Errorf("last step = %+v", removed)
