@@ -34,11 +34,10 @@ func within(pkg string, roots ...string) bool {
 func TestAgentLinksOnlyHostCode(t *testing.T) {
 	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent") {
 		name := strings.TrimPrefix(pkg, module)
-		if within(name, "internal/bundle/own", "internal/resource/protocol", "internal/engine/plan",
-			"internal/base/words") {
+		if within(name, "internal/bundle/own") {
 			continue
 		}
-		if within(name, "cmd/kubewright", "distro", "internal/bundle", "internal/cli", "internal/engine/agent",
+		if within(name, "cmd/kubewright", "distro", "internal/bundle", "internal/cli",
 			"internal/client/ssh", "internal/component", "internal/config", "internal/engine", "internal/inspect",
 			"internal/machines", "internal/operation", "internal/ui",
 			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto", "golang.org/x/crypto/ssh",

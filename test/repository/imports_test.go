@@ -3,125 +3,101 @@ package repository
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const layersFile = "test/repository/layers_test.go"
+// crossComponent lists the packages that decide for the whole cluster, and may therefore import components.
+var crossComponent = []string{"component/all", "component/keyring", "component/preflight", "component/upgrade"}
 
-// layering is a table in the format of layers.
-type layering []string
+// folderOrder maps a folder, without "internal/", to its row in the map of CONTRIBUTING.md.
+type folderOrder map[string]int
 
-// line returns the index of the first layer that contains an entry, or -1.
-func (l layering) line(entry string) int {
-	return slices.IndexFunc(l, func(layer string) bool { return slices.Contains(strings.Fields(layer), entry) })
+func readFolderOrder(t *testing.T) folderOrder {
+	t.Helper()
+	_, table, _ := strings.Cut(string(readFile(t, "CONTRIBUTING.md")), "| Folder |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	order, name := folderOrder{}, regexp.MustCompile("`(?:internal/)?([^`]+)`")
+	for row, line := range strings.Split(table, "\n") {
+		cell, _, _ := strings.Cut(line, " | ")
+		for _, match := range name.FindAllStringSubmatch(cell, -1) {
+			order[match[1]] = row
+		}
+	}
+	return order
 }
 
-// position is the place of a package in a layering.
-type position struct {
-	// name is the package without "internal/". For an unlisted package of test helpers, it is the parent's name.
-	name string
-	// entry is the word in the table that matches name, and layer is the index of its line, or -1.
-	entry string
-	layer int
+func folderOf(dir string) string {
+	folder, _, _ := strings.Cut(strings.TrimPrefix(dir, "internal/"), "/")
+	return folder
 }
 
 func holdsTestHelpers(dir string) bool { return strings.HasSuffix(dir, "test") }
 
-func (l layering) locate(dir string) position {
-	name := strings.TrimPrefix(dir, "internal/")
-	if layer := l.line(name); layer >= 0 {
-		return position{name, name, layer}
-	}
-	if holdsTestHelpers(name) {
-		return l.locate(path.Dir(name))
-	}
-	entry := path.Dir(name) + "/*"
-	return position{name, entry, l.line(entry)}
+// within reports whether dir is one of the given directories of internal/, or below one.
+func within(dir string, parents ...string) bool {
+	return slices.ContainsFunc(parents, func(p string) bool { return strings.HasPrefix(dir+"/", "internal/"+p+"/") })
 }
 
-// violations returns a sorted message for each unlisted package and each forbidden import.
-func (l layering) violations(files []sourceFile) []string {
+// violation returns the rule that an import breaks, or "".
+func (o folderOrder) violation(file sourceFile, imported string) string {
+	from, to := folderOf(file.dir), folderOf(imported)
+	inTest := file.isTest || holdsTestHelpers(file.dir) || from == "test"
+	switch {
+	case holdsTestHelpers(imported) && !inTest:
+		return "that package is only for tests; move the code to another package"
+	case inTest && from == "host" && to == "engine":
+		return "" // the tests call the agent as the workstation does
+	case from != to && o[from] >= o[to]:
+		return fmt.Sprintf("%s is not below %s in the map of CONTRIBUTING.md; move the code to a lower folder", to, from)
+	case from == "component" && to == from && !within(file.dir, crossComponent...) &&
+		!within(imported, "component/shared") && !strings.HasPrefix(file.dir+"/", imported+"/"):
+		return "components do not import each other; move the code to component/shared"
+	}
+	return ""
+}
+
+func TestImportsPointDown(t *testing.T) {
+	order, files := readFolderOrder(t), sourceFiles(t)
+	if !slices.ContainsFunc(files, func(f sourceFile) bool { return len(f.imports) >= 3 }) {
+		t.Fatalf("found almost no imports; is the module still called %s?", path.Clean(module))
+	}
 	var messages []string
 	for _, file := range files {
-		for _, dir := range append([]string{file.dir}, file.imports...) {
-			if p := l.locate(dir); p.layer < 0 {
-				messages = append(messages, fmt.Sprintf("%q is in no layer: add it to %s, below the packages that "+
-					"import it and above those that it imports", p.name, layersFile))
-			}
-		}
 		for _, imported := range file.imports {
-			if err := l.checkImport(file, imported); err != nil {
-				messages = append(messages, err.Error())
+			if rule := order.violation(file, imported); rule != "" {
+				messages = append(messages, fmt.Sprintf("%s imports %s: %s", file.dir, imported, rule))
 			}
 		}
 	}
 	slices.Sort(messages)
-	return slices.Compact(messages)
-}
-
-func (l layering) checkImport(file sourceFile, imported string) error {
-	from, to := l.locate(file.dir), l.locate(imported)
-	inTest := file.isTest || holdsTestHelpers(file.dir) || strings.HasPrefix(file.dir, "test/")
-	switch {
-	case holdsTestHelpers(imported) && !inTest:
-		return fmt.Errorf("%s imports %s, which is only for tests: move the code that it needs to another package",
-			file.dir, imported)
-	case from.layer < 0 || to.layer < 0 || from.name == to.name || from.layer < to.layer:
-		return nil
-	case inTest && testsMayImport(from.name, to.name):
-		return nil
-	case inTest:
-		return fmt.Errorf("the tests of %s import %s, which is not in a lower layer: move those tests to a higher "+
-			"package, or add the pair to upwardTestImports in %s", file.dir, imported, layersFile)
-	}
-	return fmt.Errorf("%s imports %s, which is not in a lower layer: move the shared code to a lower package, or "+
-		"put %q on a line above %q in %s", file.dir, imported, from.name, to.name, layersFile)
-}
-
-func testsMayImport(from, to string) bool {
-	return slices.ContainsFunc(upwardTestImports, func(pair [2]string) bool {
-		return strings.HasPrefix(from+"/", pair[0]+"/") && strings.HasPrefix(to+"/", pair[1]+"/")
-	})
-}
-
-func TestImportsPointDown(t *testing.T) {
-	files := sourceFiles(t)
-	if !slices.ContainsFunc(files, func(f sourceFile) bool { return len(f.imports) >= 3 }) {
-		t.Fatalf("found almost no imports; is the module still called %s?", path.Clean(module))
-	}
-	for _, message := range layering(layers).violations(files) {
+	for _, message := range slices.Compact(messages) {
 		t.Error(message)
 	}
 }
 
-func TestLayersHaveNoUnusedEntries(t *testing.T) {
-	used := map[string]bool{}
+func TestMapListsExactlyTheFoldersWithCode(t *testing.T) {
+	order, hasCode := readFolderOrder(t), map[string]bool{}
 	for _, file := range sourceFiles(t) {
-		used[layering(layers).locate(file.dir).entry] = true
+		hasCode[folderOf(file.dir)] = true
 	}
-	for _, entry := range strings.Fields(strings.Join(layers, " ")) {
-		if !used[entry] {
-			t.Errorf("%q matches no package, or is listed twice: remove it from %s", entry, layersFile)
+	for folder := range hasCode {
+		if _, listed := order[folder]; !listed {
+			t.Errorf("add %s to the map of CONTRIBUTING.md, above the folders that it imports", folder)
 		}
-		delete(used, entry)
+	}
+	for folder := range order {
+		if !hasCode[folder] {
+			t.Errorf("%s has no Go code: remove it from the map of CONTRIBUTING.md", folder)
+		}
 	}
 }
 
-func TestViolations(t *testing.T) {
-	table := layering{
-		"cli",
-		"component/* component/addon/*",
-		"engine/run",
-		"client/agent",
-		"engine/plan component/shared",
-		"resource/kinds",
-		"resource/*",
-		"client/ssh machines",
-		"machines/inside api/v1alpha1",
-	}
-	const upward, unlisted, testOnly = "not in a lower layer", "in no layer", "only for tests"
+func TestForbiddenImportsAreReported(t *testing.T) {
+	order := readFolderOrder(t)
+	const upward, sibling, testOnly = "is not below", "each other", "only for tests"
 	for _, c := range []struct {
 		from, to string
 		isTest   bool
@@ -131,29 +107,26 @@ func TestViolations(t *testing.T) {
 		{"machines", "cli", false, upward},
 		{"machines", "cli", true, upward},
 		{"machines", "machines/inside", false, ""},
-		{"machines/inside", "machines", false, upward},
-		{"machines", "client/ssh", false, upward}, // same layer
-		{"component/etcd", "engine/plan", false, ""},
-		{"component/etcd", "component/shared", false, ""}, // a name wins over a pattern
-		{"component/etcd", "component/kubelet", false, upward},
-		{"component/etcd", "component/kubelet", true, upward},
-		{"component/etcd", "component/addon/metrics", false, upward},
-		{"component/addon/metrics", "component/addon/dashboard", false, upward},
-		{"client/agent", "engine/run", false, upward},
-		{"helpers", "api/v1alpha1", false, unlisted},
-		{"cli", "util", false, unlisted},
-		{"cli", "machines/other", false, unlisted}, // an entry does not cover subpackages
+		{"engine", "component", false, upward},
+		{"host/server", "engine/plan", false, upward},
+		{"machines", "api", false, upward}, // same row
+		{"host/server", "engine/agent", true, ""},
+		{"cli", "unlisted", false, upward},
+		{"component/etcd", "component", false, ""},
+		{"component/etcd", "component/etcd", true, ""},
+		{"component/etcd", "component/shared/keyuse", false, ""},
+		{"component/all", "component/etcd", false, ""},
+		{"component/etcd", "component/kubelet", false, sibling},
+		{"component/etcd", "component/kubelet", true, sibling},
+		{"component/etcd", "component/upgrade", false, sibling},
+		{"component/shared/keyuse", "component/etcd", false, sibling},
+		{"component/addon/dns", "component/addon/traefik", false, sibling},
 		{"cli", "engine/plan/plantest", false, testOnly},
 		{"cli", "engine/plan/plantest", true, ""},
-		{"engine/plan", "engine/plan/plantest", true, ""},
 		{"machines", "engine/plan/plantest", true, upward},
-		{"engine/plan/plantest", "engine/plan", false, ""},
-		{"engine/plan/plantest", "engine/run", false, upward},
-		{"resource/files", "resource/kinds", false, upward},
-		{"resource/files", "resource/kinds", true, ""},
+		{"engine/plan/plantest", "component", false, upward},
 	} {
-		file := sourceFile{dir: "internal/" + c.from, imports: []string{"internal/" + c.to}, isTest: c.isTest}
-		got := strings.Join(table.violations([]sourceFile{file}), "\n")
+		got := order.violation(sourceFile{dir: "internal/" + c.from, isTest: c.isTest}, "internal/"+c.to)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s imports %s (in a test: %t): got %q, want %q", c.from, c.to, c.isTest, got, c.want)
 		}
