@@ -14,17 +14,16 @@ type Containerd interface {
 	Images(ctx context.Context, socket string) ([]ContainerdImage, error)
 	// Blob returns the content of a small blob (up to maxManifest), or nil if it does not exist.
 	Blob(ctx context.Context, socket, digest string) ([]byte, error)
-	// Unpacked reports which layer chains (OCI image specification, "Layer ChainID") a snapshotter has. An empty name
-	// selects containerd's default snapshotter.
-	Unpacked(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error)
+	// Unpacked reports which layer chains (OCI image specification, "Layer ChainID") the default snapshotter has.
+	Unpacked(ctx context.Context, socket string, chains []string) (map[string]bool, error)
 	// Damaged reports which of the layer chains that Load unpacked have lost files since. It fails if the snapshotter
 	// has lost its record of a chain.
-	Damaged(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error)
+	Damaged(ctx context.Context, socket string, chains []string) (map[string]bool, error)
 	// PluginErrors returns "TYPE.ID: error" for each plugin that failed to load, in the order of loading.
 	PluginErrors(ctx context.Context, socket string) ([]string, error)
 	// Load imports and unpacks images, reading missing and damaged layers from layer. Because files other than the
 	// socket may be missing, Load reports a stopped containerd as errNoContainerd instead of fs.ErrNotExist.
-	Load(ctx context.Context, socket, snapshotter string, all []ImageManifest, layer LayerSource) error
+	Load(ctx context.Context, socket string, all []ImageManifest, layer LayerSource) error
 	// Label sets a label on an image. An empty value removes the label.
 	Label(ctx context.Context, socket, image, label, value string) error
 	// Remove deletes images and the content that is no longer referenced. Missing images are ignored.

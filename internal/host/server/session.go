@@ -98,7 +98,7 @@ func (a *server) Session(s grpc.ServerStream) error {
 			a.answer(m.Cached, true)
 		case m.Unlock:
 			a.unlock()
-			if !a.send(ctx, protocol.SessionDown{Answer: m.Question, Unlocked: true}) {
+			if !a.send(ctx, protocol.SessionDown{Answer: m.Question}) {
 				return nil
 			}
 		}
@@ -109,7 +109,7 @@ func (a *server) lock(h protocol.Holder) protocol.SessionDown {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.release != nil {
-		return protocol.SessionDown{Locked: true}
+		return protocol.SessionDown{}
 	}
 	release, busy, err := a.options.Lock.TryLock(h)
 	switch {
@@ -119,7 +119,7 @@ func (a *server) lock(h protocol.Holder) protocol.SessionDown {
 		return protocol.SessionDown{Busy: busy}
 	}
 	a.release = release
-	return protocol.SessionDown{Locked: true}
+	return protocol.SessionDown{}
 }
 
 // send sends a message to the client, and reports whether it could.

@@ -169,8 +169,7 @@ func TestWhatBundlesBringTravels(t *testing.T) {
 		files.Program{Name: "many", Path: "/usr/local/bin/many", Blob: "sha256:1", Size: 7, Commands: []string{"one"}},
 		ospackage.Packages{Names: []string{"tar"}, Repository: "sha256:1", Dir: "/var/lib/kubewright/packages"},
 		crio.Images{Images: []containerd.Image{{Name: "r/a:1", Manifest: "sha256:1"}}, Root: "/r", Importer: "/i"},
-		containerd.Images{Images: []containerd.Image{{Name: "r/a:1", Manifest: "sha256:1"}}, Socket: "/s", Root: "/r",
-			Snapshotter: "native"},
+		containerd.Images{Images: []containerd.Image{{Name: "r/a:1", Manifest: "sha256:1"}}, Socket: "/s", Root: "/r"},
 	} {
 		e, err := resource.Encode(r)
 		if err != nil {

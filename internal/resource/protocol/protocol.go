@@ -200,16 +200,13 @@ type SharedReply struct {
 
 // SessionDown is a session message from the agent to the client.
 type SessionDown struct {
-	// Answer is the Question number of the request that this message answers.
+	// Answer is the Question number of the request that this message answers. An answer to Lock without Busy or
+	// Failed means that this run holds the lock.
 	Answer int `json:"answer,omitempty"`
-	// Locked answers Lock: this run now holds the lock.
-	Locked bool `json:"locked,omitempty"`
 	// Busy answers Lock with the run that holds the lock.
 	Busy *Holder `json:"busy,omitempty"`
 	// Failed answers Lock with the error that prevented locking.
 	Failed string `json:"failed,omitempty"`
-	// Unlocked answers Unlock.
-	Unlocked bool `json:"unlocked,omitempty"`
 	// Need requests the blob with this digest. The client sends it in a Put call tagged with Number,
 	// or fills the agent's cache and answers with Cached.
 	Need   string `json:"need,omitempty"`

@@ -54,5 +54,5 @@ func (i Images) rewriteBlobs(ctx context.Context, env *resource.Env, all []resou
 	if len(repaired) == 0 {
 		return nil
 	}
-	return env.Containerd.Load(ctx, i.socket(), i.Snapshotter, repaired, layer)
+	return env.Containerd.Load(ctx, i.socket(), repaired, layer)
 }

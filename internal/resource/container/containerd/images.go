@@ -30,8 +30,6 @@ type Images struct {
 	Socket string `json:"socket,omitempty"`
 	// Root is containerd's data directory. The default is /var/lib/containerd.
 	Root string `json:"root,omitempty"`
-	// Snapshotter is the snapshotter for the kubelet's containers. If it is empty, containerd's default is used.
-	Snapshotter string `json:"snapshotter,omitempty"`
 	// Collected marks the images of users' applications, which form a second set with its own record.
 	Collected bool `json:"collected,omitempty"`
 	// Spared lists the images of the other set, which are never unpinned.
@@ -193,11 +191,11 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 		there[image.Name] = h
 	}
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(chains))...))))
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), i.Snapshotter, all)
+	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), all)
 	if err != nil {
 		return nil, err
 	}
-	damaged, err := env.Containerd.Damaged(ctx, i.socket(), i.Snapshotter, all)
+	damaged, err := env.Containerd.Damaged(ctx, i.socket(), all)
 	if err != nil {
 		return nil, err
 	}
@@ -391,7 +389,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			chains = append(chains, l.Chain)
 		}
 	}
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), i.Snapshotter, chains)
+	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), chains)
 	if err != nil {
 		return checkStopped(err)
 	}
@@ -416,7 +414,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	if i.Collected {
 		layers = verifiedLayers(layers)
 	}
-	err = env.Containerd.Load(ctx, i.socket(), i.Snapshotter, manifests, layers)
+	err = env.Containerd.Load(ctx, i.socket(), manifests, layers)
 	if err == nil {
 		err = i.rewriteBlobs(ctx, env, manifests, layers)
 	}

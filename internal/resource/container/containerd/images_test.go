@@ -31,10 +31,8 @@ type testContainerd struct {
 	broken  bool
 	layers  map[string]string // unpacked layers, keyed by chain ID
 	m       *resourcetest.RootMachine
-	// snapshotter is the snapshotter that callers must request.
-	snapshotter string
-	sent        []string // digests of the layers that were transferred
-	plugins     []string // errors of plugins
+	sent    []string // digests of the layers that were transferred
+	plugins []string // errors of plugins
 	// snapshotterError is the result of Damaged.
 	snapshotterError error
 }
@@ -121,10 +119,7 @@ func (c *testContainerd) Blob(_ context.Context, _, digest string) ([]byte, erro
 	return c.m.Blobs.Content[digest], nil
 }
 
-func (c *testContainerd) Unpacked(_ context.Context, _, snapshotter string, chains []string) (map[string]bool, error) {
-	if snapshotter != c.snapshotter {
-		return nil, fmt.Errorf("snapshotter %q was not found", snapshotter)
-	}
+func (c *testContainerd) Unpacked(_ context.Context, _ string, chains []string) (map[string]bool, error) {
 	there := map[string]bool{}
 	for _, chain := range chains {
 		_, there[chain] = c.layers[chain]
@@ -132,7 +127,7 @@ func (c *testContainerd) Unpacked(_ context.Context, _, snapshotter string, chai
 	return there, nil
 }
 
-func (c *testContainerd) Damaged(context.Context, string, string, []string) (map[string]bool, error) {
+func (c *testContainerd) Damaged(context.Context, string, []string) (map[string]bool, error) {
 	return nil, c.snapshotterError
 }
 
@@ -141,11 +136,8 @@ func (c *testContainerd) PluginErrors(context.Context, string) ([]string, error)
 }
 
 // Load stores the missing layers. It stores nothing if any of them is invalid.
-func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []resource.ImageManifest,
+func (c *testContainerd) Load(ctx context.Context, _ string, all []resource.ImageManifest,
 	layer resource.LayerSource) error {
-	if snapshotter != c.snapshotter {
-		return fmt.Errorf("snapshotter %q was not found", snapshotter)
-	}
 	got := maps.Clone(c.layers)
 	for _, i := range all {
 		if resource.DigestOf(i.Content) != i.Digest || resource.DigestOf(i.Configuration) != i.Config.Digest.String() {
@@ -345,18 +337,6 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestImagesForAnotherSnapshotter(t *testing.T) {
-	m := resourcetest.NewRootMachine(t)
-	c := newContainerd(t, m)
-	c.snapshotter = "native"
-	i := Images{Images: []Image{imageWith(t, m, "r/a:1", "one")}, Snapshotter: "native"}
-	m.Apply(t, i)
-	i.Snapshotter = ""
-	if _, err := i.Observe(t.Context(), m.Env); err == nil {
-		t.Error("Observe succeeded with the wrong snapshotter")
 	}
 }
 

@@ -63,13 +63,14 @@ type loader struct {
 //
 // Layers are not checked against the uncompressed digests in the image configuration, because the manifest
 // authenticates both the layers and the configuration.
-func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resource.ImageManifest,
+func (l Local) Load(ctx context.Context, socket string, all []resource.ImageManifest,
 	layer resource.LayerSource) error {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return err
 	}
-	if snapshotter, err = resolveSnapshotter(ctx, c, socket, snapshotter); err != nil {
+	snapshotter, err := resolveSnapshotter(ctx, c, socket)
+	if err != nil {
 		return checkStopped(err)
 	}
 	// The lease protects new content from garbage collection until an image references it.

@@ -102,12 +102,13 @@ func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) 
 }
 
 // Unpacked reports for each chain ID whether its snapshot exists.
-func (l Local) Unpacked(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error) {
+func (l Local) Unpacked(ctx context.Context, socket string, chains []string) (map[string]bool, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
-	if snapshotter, err = resolveSnapshotter(ctx, c, socket, snapshotter); err != nil {
+	snapshotter, err := resolveSnapshotter(ctx, c, socket)
+	if err != nil {
 		return nil, err
 	}
 	there := map[string]bool{}
@@ -173,11 +174,8 @@ func (l Local) Remove(ctx context.Context, socket string, names []string) error 
 	return nil
 }
 
-// resolveSnapshotter returns named or, if that is empty, the snapshotter that containerd would choose.
-func resolveSnapshotter(ctx context.Context, c *grpc.ClientConn, socket, named string) (string, error) {
-	if named != "" {
-		return named, nil
-	}
+// resolveSnapshotter returns the snapshotter that containerd would choose.
+func resolveSnapshotter(ctx context.Context, c *grpc.ClientConn, socket string) (string, error) {
 	n, err := namespaces.NewNamespacesClient(c).Get(ctx, &namespaces.GetNamespaceRequest{Name: criNamespace})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return "", containerdError(socket, err)

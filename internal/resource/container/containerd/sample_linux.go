@@ -89,12 +89,13 @@ func snapshotterRoot(ctx context.Context, c *grpc.ClientConn, snapshotter string
 }
 
 // Damaged checks the sampled file of each snapshot.
-func (l Local) Damaged(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error) {
+func (l Local) Damaged(ctx context.Context, socket string, chains []string) (map[string]bool, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
-	if snapshotter, err = resolveSnapshotter(ctx, c, socket, snapshotter); err != nil {
+	snapshotter, err := resolveSnapshotter(ctx, c, socket)
+	if err != nil {
 		return nil, err
 	}
 	root, err := snapshotterRoot(ctx, c, snapshotter)
