@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/preflight"
-	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 const external = "{kind: external, address: 10.0.0.10}"
@@ -31,7 +31,7 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 		{"there is no cluster yet", external, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := preflight.EndpointProbers(inspecttest.Cluster(t, "endpoint: "+c.endpoint), c.hosts)
+			got := preflight.EndpointProbers(clustertest.Addressed(t, "endpoint: "+c.endpoint), c.hosts)
 			if !slices.Equal(got, c.want) {
 				t.Errorf("%q, want %q", got, c.want)
 			}
@@ -40,7 +40,7 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 }
 
 func TestUnreachableEndpoint(t *testing.T) {
-	c := inspecttest.Cluster(t, "endpoint: "+external)
+	c := clustertest.Addressed(t, "endpoint: "+external)
 	if list := preflight.UnreachableEndpoint(c, []string{"w1", "w2"}, nil); list != nil {
 		t.Errorf("well: %v", list)
 	}

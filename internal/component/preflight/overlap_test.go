@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
 
 func TestOverlaps(t *testing.T) {
@@ -48,7 +48,7 @@ func TestOverlaps(t *testing.T) {
 		{none, facts.Host{DNS: facts.DNS{Forwarders: []string{"10.244.0.2"}}},
 			pods + "overlaps the name server 10.244.0.2"},
 	} {
-		cluster := inspecttest.Cluster(t, "")
+		cluster := clustertest.Addressed(t, "")
 		cluster.Network.Plugin, cluster.Network.ServiceRanges = c.plugin, []string{"10.96.0.0/16"}
 		cluster.Network.PodRanges = []string{"10.244.0.0/16", "fd00:244::/56"}
 		got := ""
@@ -65,7 +65,7 @@ func TestOverlaps(t *testing.T) {
 }
 
 func TestOverlapsOfManyHosts(t *testing.T) {
-	c := inspecttest.Cluster(t, "")
+	c := clustertest.Addressed(t, "")
 	hosts := map[string]facts.Host{}
 	for i := range 5000 {
 		name := fmt.Sprint("n", i)

@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 )
 
 // declared returns the context of a cluster with the standard components.
@@ -23,7 +22,7 @@ func TestPortsOfHolders(t *testing.T) {
 		"{}":                                     "6443/tcp kube-apiserver",
 		"{kind: keepalived, address: 10.0.0.10}": "6443/tcp kube-apiserver, 16443/tcp haproxy, 16444/tcp haproxy",
 	} {
-		c := inspecttest.Cluster(t, "endpoint: "+endpoint)
+		c := clustertest.Addressed(t, "endpoint: "+endpoint)
 		var got []string
 		for _, p := range preflight.ListenPorts(declared(c), *c.Host("cp1")) {
 			if p.Process == "haproxy" || p.Process == "kube-apiserver" {

@@ -71,3 +71,24 @@ const (
 	StandaloneFile    = PlanesFile + WorkerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\ncontrolPlane: {standalone: true}\n"
 )
+
+const addressedFile = `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: prod
+hosts:
+- {name: cp1, address: 10.0.0.11, internalAddresses: [10.0.0.11], roles: [control-plane]}
+- {name: cp2, address: 10.0.0.12, internalAddresses: [10.0.0.12], roles: [control-plane]}
+- {name: cp3, address: 10.0.0.13, internalAddresses: [10.0.0.13], roles: [control-plane]}
+- {name: w1, address: 10.0.0.21, internalAddresses: [10.0.0.21], roles: [worker]}
+- {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22], roles: [worker]}
+`
+
+// Addressed is like RingCluster, but its hosts have internal addresses and it loads no files.
+func Addressed(t *testing.T, more string) *cluster.Cluster {
+	t.Helper()
+	spec, err := v1alpha1.Parse("cluster.yaml", []byte(addressedFile+more))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &cluster.Cluster{Cluster: spec}
+}

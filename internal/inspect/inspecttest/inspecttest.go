@@ -11,25 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
-
-const clusterFile = `apiVersion: kubewright.dev/v1alpha1
-kind: Cluster
-name: prod
-hosts:
-- {name: cp1, address: 10.0.0.11, internalAddresses: [10.0.0.11], roles: [control-plane]}
-- {name: cp2, address: 10.0.0.12, internalAddresses: [10.0.0.12], roles: [control-plane]}
-- {name: cp3, address: 10.0.0.13, internalAddresses: [10.0.0.13], roles: [control-plane]}
-- {name: w1, address: 10.0.0.21, internalAddresses: [10.0.0.21], roles: [worker]}
-- {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22], roles: [worker]}
-`
 
 // Now returns the time at which the cluster is inspected.
 func Now() time.Time { return time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC) }
@@ -37,11 +26,7 @@ func Now() time.Time { return time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC) }
 // Cluster returns the cluster of three control planes and two workers, with the given text appended to its file.
 func Cluster(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
-	spec, err := v1alpha1.Parse("cluster.yaml", []byte(clusterFile+more))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &cluster.Cluster{Cluster: spec}
+	return clustertest.Addressed(t, more)
 }
 
 // Hosts returns the facts of the hosts of a healthy cluster.
