@@ -19,6 +19,12 @@ import (
 // lock is held, so a crash cannot leave the host locked.
 const DefaultPath = "/run/kubewright/lock"
 
+// Locker is the lock of a host. It is released when the process that holds it exits.
+type Locker interface {
+	// TryLock acquires the lock, or returns its current holder.
+	TryLock(h protocol.Holder) (release func(), busy *protocol.Holder, err error)
+}
+
 // File is the lock of the host on which this process runs.
 type File struct {
 	// Path is the lock file. The default is DefaultPath.
