@@ -114,8 +114,8 @@ tests:
 
   # Local machines, SSH and packages
   - name: TestMachines
-  - name: TestNothingLeaves
-  - name: TestNothingLeavesIPv6
+  - name: TestNoPacketReachesUplink
+  - name: TestNoIPv6PacketReachesUplink
   - name: TestMachinesIPv6
   - name: TestMachinesDualStack
   - name: TestTwoSets

@@ -144,7 +144,7 @@ func exampleFile(t *testing.T) string {
 }
 
 // Every complete cluster file in the manual is valid, and causes no warning.
-func TestExamplesOfPages(t *testing.T) {
+func TestClusterFilesInTheManualAreValid(t *testing.T) {
 	examples := 0
 	for _, p := range pages(t) {
 		for _, c := range p.fenced {

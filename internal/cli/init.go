@@ -95,7 +95,7 @@ configuration:
 			} else if err = writeNew(file, []byte(text)); err == nil {
 				_, err = fmt.Fprintf(c.OutOrStdout(),
 					"%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file, in.Name,
-					words.Count(draft.Machines(in.Hosts), "host"), fileArgument(file))
+					words.Count(draft.CountMachines(in.Hosts), "host"), fileArgument(file))
 			}
 			if err == nil && len(unreachable) > 0 {
 				err = fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",

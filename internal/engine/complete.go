@@ -45,7 +45,7 @@ func (x *Execution) converge(ctx context.Context) (last *plan.Plan, err error) {
 		}
 		p, c := x.latest.plan, x.latest.Complete
 		for i := range p.Steps {
-			if p.Steps[i].Work() {
+			if p.Steps[i].HasWork() {
 				changed[p.Steps[i].Host] = true
 			}
 		}
@@ -160,7 +160,7 @@ func deferLast(p *plan.Plan, name string) (replaces bool) {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if s.Name != name {
-			left = left || s.Work() || len(s.Unknown)+len(s.Blocked) > 0
+			left = left || s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 			continue
 		}
 		replaces = replaces || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
@@ -177,7 +177,7 @@ func deferLast(p *plan.Plan, name string) (replaces bool) {
 
 // onlyLastLeft reports whether the steps with the given name are the only ones that have work.
 func onlyLastLeft(p *plan.Plan, name string) bool {
-	work := func(s plan.StepChange) bool { return s.Work() }
+	work := func(s plan.StepChange) bool { return s.HasWork() }
 	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutStep(slices.Clone(p.Steps), name), work)
 }
 

@@ -160,7 +160,7 @@ func (x *Execution) shown() *plan.Plan {
 // countWork returns the number of steps that have work.
 func countWork(p *plan.Plan) (n int) {
 	for i := range p.Steps {
-		if p.Steps[i].Work() {
+		if p.Steps[i].HasWork() {
 			n++
 		}
 	}

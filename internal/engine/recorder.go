@@ -48,7 +48,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		return nil
 	}
 	blocked := p.BlockedHosts()
-	mayRun := func(s plan.StepChange) bool { return s.Work() && blocked[""] == "" && blocked[s.Host] == "" }
+	mayRun := func(s plan.StepChange) bool { return s.HasWork() && blocked[""] == "" && blocked[s.Host] == "" }
 	if !slices.ContainsFunc(p.Steps, mayRun) {
 		return nil
 	}

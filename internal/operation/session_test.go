@@ -901,7 +901,7 @@ func TestClusterFileIsRemembered(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, c := range p.Steps {
-				if c.Work() {
+				if c.HasWork() {
 					hosts = append(hosts, c.Host+" "+c.Name)
 				}
 			}

@@ -19,10 +19,10 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// TestNothingLeaves checks that no packet from a machine reaches the uplink, even if the container host forwards
-// everything, as a host with Docker does. The container host is simulated by a network namespace whose uplink is a dead
-// end, so a leak could do no harm.
-func TestNothingLeaves(t *testing.T) {
+// TestNoPacketReachesUplink checks that no packet from a machine reaches the uplink, even if the container host
+// forwards everything, as a host with Docker does. The container host is simulated by a network namespace whose uplink
+// is a dead end, so a leak could do no harm.
+func TestNoPacketReachesUplink(t *testing.T) {
 	// Build the machines' root file system first, while the package sources are reachable.
 	f := newFixture(t, "isolation")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")

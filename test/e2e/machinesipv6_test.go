@@ -87,9 +87,10 @@ func TestMachinesDualStack(t *testing.T) {
 	mentions(t, must(t, "ssh", "-F", f.SSHConfig(), f.addressIPv6(t, "m1"), "hostname"), "m1")
 }
 
-// TestNothingLeavesIPv6 is TestNothingLeaves for IPv6. The container host is simulated by a network namespace that
-// forwards everything and accepts router advertisements. Every target is an address in a namespace of this test.
-func TestNothingLeavesIPv6(t *testing.T) {
+// TestNoIPv6PacketReachesUplink is TestNoPacketReachesUplink for IPv6. The container host is simulated by a network
+// namespace that forwards everything and accepts router advertisements. Every target is an address in a namespace of
+// this test.
+func TestNoIPv6PacketReachesUplink(t *testing.T) {
 	// Build the machines' root file system first, while the package sources are reachable.
 	f, other := newFixture(t, "isolation6"), newFixture(t, "neighbor6")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")
@@ -186,7 +187,7 @@ ip -6 route add default via 2001:db8::2`)
 		switch {
 		case p.to == allNodes:
 			t.Errorf("a router advertisement left the bridge: %+v", p)
-		case p.from.Is4(): // SSH; TestNothingLeaves checks IPv4
+		case p.from.Is4(): // SSH; TestNoPacketReachesUplink checks IPv4
 		case p == packet{wire, m1, hostAddress}, p == packet{wire, hostAddress, m1}:
 		case p == packet{otherWire, otherM1, otherHost}, p == packet{otherWire, otherHost, otherM1}: // SSH of "up"
 		case p.from.IsLinkLocalUnicast(), p.to.IsLinkLocalUnicast(), p.to.IsLinkLocalMulticast(): // neighbor discovery

@@ -36,7 +36,7 @@ func TestOtherControlGroups(t *testing.T) {
 		"'^TestMachines$/^(list|fresh_servers|limits|the_kernel_outside_is_out_of_reach)$|^TestKilledSupervisor$'"
 	if *vmAll {
 		// Exclude TestKilledBuild, which needs package sources, and this test.
-		tests = "-test.run '^(TestMachines|TestNothingLeaves|TestTwoSets|TestDiskIsFull|TestKilled|TestKilledSupervisor|TestRefusals)$'"
+		tests = "-test.run '^(TestMachines|TestNoPacketReachesUplink|TestTwoSets|TestDiskIsFull|TestKilled|TestKilledSupervisor|TestRefusals)$'"
 	}
 	testInVM(t, dir, "mkdir -p /var/cache/kubewright && mv /work-in/rootfs-* /var/cache/kubewright/ && "+
 		"./e2e.test -test.v -test.failfast "+tests, "TestMachines")

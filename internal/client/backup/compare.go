@@ -64,7 +64,7 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 		return Difference{}, err
 	}
 	defer a.Close()
-	past, err := startPastEtcd(ctx, a, h.Directory, func(string, ...any) {})
+	past, err := startEtcd(ctx, a, h.Directory, func(string, ...any) {})
 	if err != nil {
 		return Difference{}, err
 	}

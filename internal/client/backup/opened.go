@@ -19,9 +19,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
-// Past is a temporary cluster started from a backup. It consists of one etcd member and an API server on this host's
+// Opened is a temporary cluster started from a backup. It consists of one etcd member and an API server on this host's
 // loopback interface. It runs no controllers and calls no webhooks. Close stops it and deletes its data.
-type Past struct {
+type Opened struct {
 	// Server is the address of the API server: "127.0.0.1:40123".
 	Server string
 	// Credentials give full access to the API server. Kubeconfig contains them, for clients on this host.
@@ -43,12 +43,12 @@ type Past struct {
 // pastStartTimeout is how long the temporary etcd or API server may take to become ready.
 const pastStartTimeout = 3 * time.Minute
 
-// startPast starts a temporary cluster from an archive.
-func startPast(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Past, error) {
+// startOpened starts a temporary cluster from an archive.
+func startOpened(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Opened, error) {
 	if err := errors.Join(a.checkCA(pki.Kubernetes, time.Now()), a.checkServiceAccountKeys()); err != nil {
 		return nil, err
 	}
-	p, err := startPastEtcd(ctx, a, within, say)
+	p, err := startEtcd(ctx, a, within, say)
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +60,8 @@ func startPast(ctx context.Context, a *Archive, within string, say func(string, 
 	return p, nil
 }
 
-// startPastEtcd starts only the etcd member of a temporary cluster, in a new subdirectory of within.
-func startPastEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Past, err error) {
+// startEtcd starts only the etcd member of a temporary cluster, in a new subdirectory of within.
+func startEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Opened, err error) {
 	if err := a.checkCA(pki.Etcd, time.Now()); err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func startPastEtcd(ctx context.Context, a *Archive, within string, say func(stri
 	if err := sweep(within); err != nil {
 		return nil, err
 	}
-	p := &Past{exited: make(chan error, 2)}
+	p := &Opened{exited: make(chan error, 2)}
 	if p.dir, err = os.MkdirTemp(within, pastDir); err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func startPastEtcd(ctx context.Context, a *Archive, within string, say func(stri
 }
 
 // await polls the named process until it responds, exits or times out.
-func (p *Past) await(ctx context.Context, name string, answers func(ctx context.Context) error) error {
+func (p *Opened) await(ctx context.Context, name string, answers func(ctx context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, pastStartTimeout)
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
@@ -150,7 +150,7 @@ func (p *Past) await(ctx context.Context, name string, answers func(ctx context.
 }
 
 // serve starts the temporary API server.
-func (p *Past) serve(ctx context.Context, a *Archive) error {
+func (p *Opened) serve(ctx context.Context, a *Archive) error {
 	ports, err := freePorts(1)
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (p *Past) serve(ctx context.Context, a *Archive) error {
 }
 
 // Close stops the processes and deletes their data.
-func (p *Past) Close() {
+func (p *Opened) Close() {
 	if p.client != nil {
 		p.client.Close()
 	}
@@ -222,7 +222,7 @@ func sweep(within string) error {
 }
 
 // Wait blocks until ctx is done or one of the processes exits, and returns the cause.
-func (p *Past) Wait(ctx context.Context) error {
+func (p *Opened) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -232,7 +232,7 @@ func (p *Past) Wait(ctx context.Context) error {
 }
 
 // restoreState creates the etcd data directory from the archive's snapshot.
-func (p *Past) restoreState(ctx context.Context, a *Archive, peer string) error {
+func (p *Opened) restoreState(ctx context.Context, a *Archive, peer string) error {
 	snapshot := filepath.Join(p.dir, "snapshot")
 	f, err := os.OpenFile(snapshot, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -73,7 +73,7 @@ func (f credentialFiles) config() (*tls.Config, error) {
 }
 
 // certify creates credentials for one process of the temporary cluster and writes them to the cluster's directory.
-func (p *Past) certify(program, user string, groups ...string) (Credentials, credentialFiles, error) {
+func (p *Opened) certify(program, user string, groups ...string) (Credentials, credentialFiles, error) {
 	f := credentialFiles{dir: p.dir, ca: program + "-ca.crt", certificate: program + ".crt", key: program + ".key"}
 	c, err := newCredentials(time.Now(), user, groups...)
 	if err == nil {
@@ -87,7 +87,7 @@ func (p *Past) certify(program, user string, groups ...string) (Credentials, cre
 
 // writeAPIServerKeys writes the keys of the API server and returns the flags that name them. Only the encryption keys
 // come from the backup.
-func (p *Past) writeAPIServerKeys(a *Archive) ([]string, error) {
+func (p *Opened) writeAPIServerKeys(a *Archive) ([]string, error) {
 	const signingKey, encryption = "service-account.key", "encryption.yaml"
 	key, err := pki.NewKey(pki.ECDSAP256)
 	if err == nil {
@@ -104,7 +104,7 @@ func (p *Past) writeAPIServerKeys(a *Archive) ([]string, error) {
 	return flags, nil
 }
 
-func (p *Past) writeFile(name string, content []byte) error {
+func (p *Opened) writeFile(name string, content []byte) error {
 	return os.WriteFile(filepath.Join(p.dir, name), content, 0o600)
 }
 

@@ -35,7 +35,7 @@ func archiveWithKeys(t *testing.T) *Archive {
 
 func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 	a := archiveWithKeys(t)
-	p := &Past{dir: t.TempDir()}
+	p := &Opened{dir: t.TempDir()}
 	own, _, err := p.certify("one", "user")
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestOpeningChecksTheKeysOfTheBackup(t *testing.T) {
 	} {
 		a := archiveWithKeys(t)
 		a.Files["/pki/"+c.file] = a.Files["/pki/"+c.replacement]
-		if _, err := startPast(t.Context(), a, t.TempDir(), t.Logf); err == nil ||
+		if _, err := startOpened(t.Context(), a, t.TempDir(), t.Logf); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.file, err, c.want)
 		}

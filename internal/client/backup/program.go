@@ -51,7 +51,7 @@ type program struct {
 }
 
 // start starts a server process in the background.
-func (p *Past) start(name string, args ...string) error {
+func (p *Opened) start(name string, args ...string) error {
 	c, output := command(context.Background(), p.dir, name, args...)
 	if err := c.Start(); err != nil {
 		return output.explain(name, err)

@@ -19,7 +19,7 @@ func TestMissingProgramIsInconclusive(t *testing.T) {
 			}
 		}
 		name := noError(filepath.Rel(programDir, dir+"/kube-apiserver"))
-		p := &Past{dir: dir, exited: make(chan error, 1)}
+		p := &Opened{dir: dir, exited: make(chan error, 1)}
 		served := p.start(name)
 		if served == nil {
 			served = p.Wait(t.Context())

@@ -89,7 +89,7 @@ var regeneratedKinds = []string{"events", "events.events.k8s.io", "endpoints", "
 	"leases.coordination.k8s.io", "controllerrevisions.apps"}
 
 // read returns the objects that w selects. For a namespace, the Namespace object is first.
-func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstructured.Unstructured, error) {
+func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstructured.Unstructured, error) {
 	get := func(args ...string) ([]unstructured.Unstructured, error) {
 		text, err := kubectl(ctx, p.dir, kubeconfig, nil, append([]string{"get", "--output=json"}, args...)...)
 		if err != nil {

@@ -122,7 +122,7 @@ func (h Host) testOne(ctx context.Context, p namedStore, i Info) error {
 
 // testRestore starts a temporary cluster from a backup, checks the marker and returns the number of objects.
 func (h Host) testRestore(ctx context.Context, p namedStore, i Info) (objects int64, err error) {
-	past, err := h.startPast(ctx, p, i)
+	past, err := h.startOpened(ctx, p, i)
 	if err != nil {
 		return 0, err
 	}
@@ -178,12 +178,12 @@ func (h Host) TestNamed(ctx context.Context, store, name string) error {
 }
 
 // OpenNamed starts a temporary cluster from the named backup.
-func (h Host) OpenNamed(ctx context.Context, store, name string) (*Past, error) {
+func (h Host) OpenNamed(ctx context.Context, store, name string) (*Opened, error) {
 	p, i, err := h.findBackup(ctx, store, name)
 	if err != nil {
 		return nil, err
 	}
-	return h.startPast(ctx, p, i)
+	return h.startOpened(ctx, p, i)
 }
 
 // File opens the named backup without decrypting it.
@@ -195,8 +195,8 @@ func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, erro
 	return p.Open(ctx, name)
 }
 
-// startPast decrypts a backup with the cluster's own key and starts a temporary cluster from it on this host.
-func (h Host) startPast(ctx context.Context, p namedStore, i Info) (*Past, error) {
+// startOpened decrypts a backup with the cluster's own key and starts a temporary cluster from it on this host.
+func (h Host) startOpened(ctx context.Context, p namedStore, i Info) (*Opened, error) {
 	own, err := h.clusterKey()
 	if err != nil {
 		return nil, err
@@ -211,7 +211,7 @@ func (h Host) startPast(ctx context.Context, p namedStore, i Info) (*Past, error
 	}
 	defer func() { _ = r.Close() }()
 	download := &failureTracker{from: r}
-	past, err := func() (*Past, error) {
+	past, err := func() (*Opened, error) {
 		a, err := Open(download, own)
 		if err != nil {
 			return nil, err
@@ -224,7 +224,7 @@ func (h Host) startPast(ctx context.Context, p namedStore, i Info) (*Past, error
 		if warning != "" {
 			h.say("Warning: %s", warning)
 		}
-		return startPast(ctx, a, h.Directory, h.say)
+		return startOpened(ctx, a, h.Directory, h.say)
 	}()
 	if err != nil && download.failed {
 		err = inconclusiveError{err} // the download failed, so the backup may be intact

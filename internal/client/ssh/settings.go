@@ -177,7 +177,7 @@ func (s *settings) applyOption(ctx context.Context, o option, from source) error
 	case o.keyword == "proxycommand" && from.foreign && o.args[0] != "none":
 		return errForeign
 	case o.keyword == "userknownhostsfile" && from.system && isNoFile(o.args[0]):
-		// not fatal, since the user may be unable to edit the file
+		// The caller only warns and skips the line, because the user may be unable to edit this file.
 		return errors.New("a known hosts file is required")
 	default:
 		s.options[o.keyword] = append(s.options[o.keyword], o)

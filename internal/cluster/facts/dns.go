@@ -42,8 +42,8 @@ func (d DNS) Reachable() []string {
 	return list
 }
 
-// Corrected reports whether Pods get PodsResolvConf instead of the host's configuration.
-func (d DNS) Corrected() bool { return len(d.Wildcards) > 0 || len(d.Forwarders) > 0 }
+// NeedsPodsResolvConf reports whether Pods get PodsResolvConf instead of the host's configuration.
+func (d DNS) NeedsPodsResolvConf() bool { return len(d.Wildcards) > 0 || len(d.Forwarders) > 0 }
 
 func onLoopback(server string) bool {
 	a, err := netip.ParseAddr(server)

@@ -69,7 +69,7 @@ func (w Input) contents() component.List {
 		leave.Component(),
 		backups.Component(),
 		approver.Component(),
-		kubeproxy.DefaultModeComponent(),
+		kubeproxy.ModeRecorder(),
 		kubeproxy.Component(),
 		network.Component(),
 		dns.Component(),

@@ -482,7 +482,7 @@ func TestRunningClustersKeepSearchDomains(t *testing.T) {
 			"cp1": {Kubernetes: facts.Kubernetes{Joined: c.joined}, DNS: facts.DNS{LeavesOut: c.leavesOut}},
 			"w1":  {DNS: facts.DNS{Wildcards: []string{"corp.example"}}},
 		}})
-		if hosts["w1"].DNS.Corrected() == c.keeps || len(warnings) > 0 != c.keeps {
+		if hosts["w1"].DNS.NeedsPodsResolvConf() == c.keeps || len(warnings) > 0 != c.keeps {
 			t.Errorf("%+v: a new node has DNS facts %+v, warnings %v", c, hosts["w1"].DNS, warnings)
 		}
 	}

@@ -51,8 +51,9 @@ func tunnelsAll(n v1alpha1.Network) bool {
 // firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
-// firewallRules returns the resources that open ports or stop the firewall. With firewall: disable, the units are declared
-// as stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
+// firewallRules returns the resources that open ports or stop the firewall. With firewall: disable, the units are
+// declared as stopped even if they are not running. Otherwise the next run would drop the resource and restore the
+// firewall.
 func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
 	var list []resource.Resource

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-func TestSee(t *testing.T) {
+func TestKeysAreObservedFromHosts(t *testing.T) {
 	c := clustertest.RingCluster(t, "")
 	keys, others := freshKeys(t, c), freshKeys(t, c)
 	all := clustertest.FactsWithKeys(keys)

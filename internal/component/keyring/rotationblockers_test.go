@@ -11,8 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 )
 
-func TestWhoIsBehind(t *testing.T) {
+func TestClientsWithOldCredentialsAreStale(t *testing.T) {
 	now := time.Now()
+	// first and last are hours ago. The new key has signed for 10 hours, so a credential first used earlier is old.
 	use := func(credential, user, pod string, first, last time.Duration) keyrotation.CredentialUse {
 		return keyrotation.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
 			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
@@ -23,12 +24,14 @@ func TestWhoIsBehind(t *testing.T) {
 	}
 	r := rotations{cluster: c, now: now}
 	got := r.staleClients([]keyrotation.CredentialUse{
-		use("a", "idle", "", 50, 40), use("b", "gone", "", 300, 200),
-		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
-		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),
-		use("f", "account", "x/reads-once", 50, 0), use("g", "account", "x/quiet", 50, 2),
-		use("i", "has two", "", 50, 3), use("j", "has two", "", 5, 1),
-		use("h", "kubernetes-admin", "", 50, 40),
+		use("a", "idle", "", 50, 40),
+		use("b", "gone", "", 300, 200),                                // last used before clientWindow
+		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1), // switched to a new credential
+		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0), // the same old credential
+		use("f", "account", "x/reads-once", 50, 0),
+		use("g", "account", "x/quiet", 50, 2),                         // last used before podWindow
+		use("i", "has two", "", 50, 3), use("j", "has two", "", 5, 1), // used the old one after getting the new one
+		use("h", "kubernetes-admin", "", 50, 40), // renewed by the rotation itself
 	}, rotation.Key{Since: map[rotation.Stage]time.Time{rotation.Issued: now.Add(-10 * time.Hour)}})
 	for i := range got {
 		got[i], _, _ = strings.Cut(got[i], " (p from 10.0.0.11 at ")

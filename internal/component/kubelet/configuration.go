@@ -116,7 +116,7 @@ func hostSettings(f facts.Host) map[string]any {
 		// cmd/kubeadm/app/componentconfigs/kubelet_unix.go).
 		config["resolvConf"] = facts.ResolvedConf
 	}
-	if f.DNS.Corrected() {
+	if f.DNS.NeedsPodsResolvConf() {
 		config["resolvConf"] = facts.PodsResolvConf
 	}
 	return config

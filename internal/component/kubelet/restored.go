@@ -14,5 +14,5 @@ func restored(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if in.Restored == nil || !in.Hosts[h.Name].Kubernetes.Joined || !in.Cluster.IsNode(h) {
 		return nil
 	}
-	return []resource.Resource{files.Noticed{What: "the state of the API", Event: "restore " + in.Restored.ID}}
+	return []resource.Resource{files.EventMarker{What: "the state of the API", Event: "restore " + in.Restored.ID}}
 }

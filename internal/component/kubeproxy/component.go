@@ -26,8 +26,8 @@ func Component() component.Component {
 	}
 }
 
-// DefaultModeComponent returns the component that records kube-proxy's default mode on the hosts.
-func DefaultModeComponent() component.Component {
+// ModeRecorder returns the component that records kube-proxy's default mode on the hosts.
+func ModeRecorder() component.Component {
 	return component.Component{Name: "default mode of kube-proxy", Steps: DefaultModeSteps, PreparesHosts: true}
 }
 

@@ -44,7 +44,7 @@ func bindAddress(c *cluster.Cluster) string {
 }
 
 // anySharedKernel reports whether any reachable node is a container. Unreachable nodes are ignored, because a cluster
-// with such nodes usually has several of them.
+// that has containers as nodes usually has several, so another one answers.
 func anySharedKernel(in component.Context) bool {
 	for _, h := range in.Cluster.Nodes() {
 		if in.Hosts[h.Name].Container {

@@ -55,7 +55,8 @@ func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !c.IsNode(h) || c.Network.Plugin == v1alpha1.NoPlugin || pluginOf(c).ownAddresses {
 		return nil
 	}
-	list := []resource.Report{podnetwork.AddressLeasesReport{Leases: leases(c, h, kubeapi.API{Servers: c.APIServers(h.Name)})}}
+	api := kubeapi.API{Servers: c.APIServers(h.Name)}
+	list := []resource.Report{podnetwork.AddressLeasesReport{Leases: leases(c, h, api)}}
 	if routesDirectly(c) {
 		list = append(list, podnetwork.FlannelRoutesReport{Ranges: cluster.Prefixes(c.Network.PodRanges)})
 	}

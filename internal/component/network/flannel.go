@@ -57,7 +57,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 }
 
 // flannelArguments returns flanneld's flags, which select the node's first address (LookupExtIface in pkg/ipmatch). A
-// second address comes from an annotation; see kubenode.FlannelAddress.
+// second address comes from an annotation; see podnetwork.FlannelAddress.
 func flannelArguments(c *cluster.Cluster) []string {
 	arguments := []string{"--kube-subnet-mgr"}
 	switch v4, v6 := families(c.Network); {

@@ -45,7 +45,8 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 		// This step has no group: the node's Pods are cut off already, so no node should wait for another.
 		if routesDirectly(c) && f.Kubernetes.Flannel {
 			steps = append(steps,
-				step(flannelRoutesStep, podnetwork.FlannelRoutes{Ranges: cluster.Prefixes(c.Network.PodRanges), Peers: peers}))
+				step(flannelRoutesStep,
+					podnetwork.FlannelRoutes{Ranges: cluster.Prefixes(c.Network.PodRanges), Peers: peers}))
 		}
 	}
 	return steps

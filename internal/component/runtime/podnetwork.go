@@ -22,8 +22,8 @@ const (
 
 // podNetwork describes the interfaces, rules and routes that the Pod network may leave on a host. They are removed with
 // the runtime, once no Pod is running.
-func podNetwork(in component.Context) podnetwork.PodNetwork {
-	n := podnetwork.PodNetwork{
+func podNetwork(in component.Context) podnetwork.Leftovers {
+	n := podnetwork.Leftovers{
 		Ranges: in.Cluster.Network.PodRanges, // routes to other nodes
 		// Removes IPVS rules and ipsets.
 		Cleanup: []string{bundle.ProgramPath("kubernetes"), "kube-proxy", "--cleanup"},

@@ -296,7 +296,7 @@ func writeSettings(t *testing.T, file string, r recordedSettings) {
 }
 
 // The first stage of an upgrade uses the older bundle, but must not start if the newer bundle is unsuitable.
-func TestCalicoOnTheWay(t *testing.T) {
+func TestFirstStageChecksCalicoOfTargetBundle(t *testing.T) {
 	upgrades := 0
 	for name, r := range alltest.Topologies(t) {
 		w := r.Input(t)

@@ -110,7 +110,7 @@ func File(in Input) (string, error) {
 		line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
 	}
 	line("hosts:")
-	switch n := Machines(hosts[:planes]); {
+	switch n := CountMachines(hosts[:planes]); {
 	case in.EtcdHosts > 0:
 		line("# With etcd on other hosts, %d control plane nodes tolerate the loss of %d.", n, n-1)
 	case n == 1:
@@ -128,9 +128,9 @@ func File(in Input) (string, error) {
 		carriesEtcd := i >= planes && i < planes+in.EtcdHosts
 		switch {
 		case carriesEtcd && i == planes:
-			n := Machines(hosts[planes : planes+in.EtcdHosts])
+			n := CountMachines(hosts[planes : planes+in.EtcdHosts])
 			line("# %d etcd members tolerate the loss of %d.", n, quorum.Tolerance(n))
-		case i == planes && Machines(hosts) == len(hosts):
+		case i == planes && CountMachines(hosts) == len(hosts):
 			line("# Ranges work too: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
 		}
 		moved := i >= planes && slices.ContainsFunc(in.Hosts[:planes],

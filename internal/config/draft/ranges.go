@@ -13,8 +13,8 @@ func (h Host) size() int {
 	return max(1, len(addresses))
 }
 
-// Machines returns the number of machines in hosts, with ranges expanded.
-func Machines(hosts []Host) int {
+// CountMachines returns the number of machines in hosts, with ranges expanded.
+func CountMachines(hosts []Host) int {
 	n := 0
 	for _, h := range hosts {
 		n += h.size()
@@ -41,7 +41,7 @@ func (h Host) cut(n int) []Host {
 // ByMachines converts an Input whose ControlPlanes counts machines into one for File, which counts a range as one
 // entry. It splits a range that spans both control plane nodes and other hosts.
 func ByMachines(in Input) (Input, error) {
-	all := Machines(in.Hosts)
+	all := CountMachines(in.Hosts)
 	planes, _ := Split(all)
 	if planes = cmp.Or(in.ControlPlanes, planes); planes < 0 || planes > all {
 		return in, tooMany(all, planes)

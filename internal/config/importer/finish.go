@@ -28,7 +28,8 @@ func (c *conversion) finish() {
 	c.noteFlags()
 }
 
-// finishEndpoint removes an endpoint that is one of the hosts, and adapts one with its own port.
+// finishEndpoint removes an endpoint that is one of the hosts. If the endpoint's port differs from the API
+// server's, it sets endpoint.local, so that nodes bypass the endpoint.
 func (c *conversion) finishEndpoint() {
 	endpoint := c.file.at("endpoint")
 	if h := c.hostAt(endpoint.at("address").String()); h != nil {

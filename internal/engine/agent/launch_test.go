@@ -374,7 +374,7 @@ func TestLaunchFails(t *testing.T) {
 }
 
 // Closing the stream unblocks a write, even if the agent does not read.
-func TestLaunchedDeaf(t *testing.T) {
+func TestCloseUnblocksWriteToAgent(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.script("sudo", sudoFree)

@@ -16,7 +16,7 @@ func roleOf(name string) []string {
 	return map[byte][]string{'c': {"control-plane"}, 'w': {"worker"}, 'b': {"control-plane", "worker"}}[name[0]]
 }
 
-func TestManyLeave(t *testing.T) {
+func TestMassRemovalIsReported(t *testing.T) {
 	const (
 		unreachable = "; not counting "
 		loss        = "the cluster's data on these hosts is deleted, and their Pods must fit on the remaining "

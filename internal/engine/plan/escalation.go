@@ -36,7 +36,7 @@ func (e Escalation) String() string {
 // escalations returns the escalations of a step: those of its failing probes, and the routine ones that may follow its
 // changes. Advice is omitted if the step has changes, which may repair the fault.
 func (s *StepChange) escalations() []Escalation {
-	if !s.Work() {
+	if !s.HasWork() {
 		return nil
 	}
 	var list []Escalation

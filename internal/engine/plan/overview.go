@@ -69,7 +69,7 @@ func byStep(p *Plan) []*stepRow {
 	var order []*stepRow
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		if !s.Work() {
+		if !s.HasWork() {
 			continue
 		}
 		r := rows[s.Name]

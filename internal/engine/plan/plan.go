@@ -72,8 +72,8 @@ func (s *StepChange) Disturbs() bool { return slices.ContainsFunc(s.Changes, Res
 // ofCluster reports whether a resource belongs to the cluster rather than to the host that applies it.
 func ofCluster(id resource.ID) bool { return kinds.TraitsOf(id).Scope == resource.ScopeCluster }
 
-// Work reports whether the step has resources to change or a failing probe to wait for.
-func (s *StepChange) Work() bool { return len(s.Changes) > 0 || len(s.Unhealthy) > 0 }
+// HasWork reports whether the step has resources to change or a failing probe to wait for.
+func (s *StepChange) HasWork() bool { return len(s.Changes) > 0 || len(s.Unhealthy) > 0 }
 
 // Plan is the difference between the observed and the desired state.
 type Plan struct {
@@ -130,7 +130,7 @@ func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference 
 	dropRestartsOfNewServices(compared)
 	for _, c := range compared {
 		c.Changes = all.pool.share(c.Name, c.Changes)
-		if c.Work() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
+		if c.HasWork() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
 			d.steps = append(d.steps, c)
 		}
 	}
@@ -280,7 +280,7 @@ func (p *Plan) Counts() Counts {
 		s := &p.Steps[i]
 		create, update, remove := s.tally()
 		n.Create, n.Update, n.Remove = n.Create+create, n.Update+update, n.Remove+remove
-		if s.Work() {
+		if s.HasWork() {
 			hosts[s.Host] = true
 		}
 		if s.Group != "" && s.Disturbs() {

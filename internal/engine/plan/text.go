@@ -82,7 +82,7 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	section := ""
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		if !s.Work() && len(s.Unknown)+len(s.Blocked) == 0 {
+		if !s.HasWork() && len(s.Unknown)+len(s.Blocked) == 0 {
 			continue
 		}
 		title := s.Host

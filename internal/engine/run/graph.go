@@ -85,7 +85,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
 			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
-		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.Work():
+		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.HasWork():
 			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:
@@ -95,7 +95,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			}
 		case len(c.Unknown) > 0:
 			n.state, n.err = failed, fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
-		case c.Work():
+		case c.HasWork():
 			n.state, n.change = waiting, c
 		}
 		e.nodes[s.StepID] = n

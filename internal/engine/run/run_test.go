@@ -455,8 +455,9 @@ func TestBadConnection(t *testing.T) {
 	}
 }
 
-// TestLocksLost checks that a step that fails because the run lost its locks does not mark its host as lost.
-func TestLocksLost(t *testing.T) {
+// TestLostLocksDoNotMarkHostAsLost checks that a step that fails because the run lost its locks does not mark its host
+// as lost.
+func TestLostLocksDoNotMarkHostAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 1}}
 		l.step(plan.Step{StepID: id("m1", "etcd")}, adds)
@@ -469,7 +470,7 @@ func TestLocksLost(t *testing.T) {
 			return nil
 		}
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || len(r.Failed) != 1 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("got %+v, %v; want the step on m1 to fail, and the step about m1 on m2 to finish", r, err)
 		}
 	})
 }
@@ -788,7 +789,7 @@ func TestBrokenBefore(t *testing.T) {
 				l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(i int) plan.StepChange {
 					return []plan.StepChange{c.first, disrupts}[i]
 				})
-				if !c.first.Work() {
+				if !c.first.HasWork() {
 					l.changes = l.changes[1:]
 				}
 				if c.broken {

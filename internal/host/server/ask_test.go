@@ -101,8 +101,8 @@ func TestAskingWithoutKeys(t *testing.T) {
 	}
 }
 
-// TestAskerGoes checks that the agent stops waiting for a secret when the client disconnects.
-func TestAskerGoes(t *testing.T) {
+// TestDisconnectEndsWaitForSecret checks that the agent stops waiting for a secret when the client disconnects.
+func TestDisconnectEndsWaitForSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
 		asked := make(chan struct{})
@@ -127,9 +127,9 @@ func TestAskerGoes(t *testing.T) {
 	})
 }
 
-// TestWhatIsTheClusters checks that a host does not record the API objects that it creates, because they belong to the
-// cluster.
-func TestWhatIsTheClusters(t *testing.T) {
+// TestHostDoesNotRecordAPIObjects checks that a host does not record the API objects that it creates, because they
+// belong to the cluster.
+func TestHostDoesNotRecordAPIObjects(t *testing.T) {
 	api := kubetest.New()
 	defer api.Close()
 	h := newHost(t)

@@ -64,7 +64,8 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 }
 
 // observeStep observes the resources of a step in order, and then runs its probes.
-func (a *server) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (resource.Observation, error) {
+func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
+	boot string) (resource.Observation, error) {
 	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	for _, each := range s.resources {
 		if ctx.Err() != nil {

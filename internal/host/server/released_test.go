@@ -45,7 +45,7 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 			Name: "etcd", Manifest: "/etc/kubernetes/manifests/etcd.yaml",
 			RestartOn: []resource.ID{config.ID()},
 		},
-		podnetwork.PodNetwork{Links: []string{"cni0"}},
+		podnetwork.Leftovers{Links: []string{"cni0"}},
 	}
 }
 

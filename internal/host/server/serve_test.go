@@ -340,8 +340,8 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// TestPreviousIsTheFirst checks that a reset restores a file's original content after several changes.
-func TestPreviousIsTheFirst(t *testing.T) {
+// TestResetRestoresOriginalContent checks that a reset restores a file's original content after several changes.
+func TestResetRestoresOriginalContent(t *testing.T) {
 	h := newHost(t)
 	h.write(t, "/etc/a", "as it was\n")
 	before := h.State()
@@ -357,7 +357,7 @@ func TestPreviousIsTheFirst(t *testing.T) {
 	}
 }
 
-func TestNoLongerWanted(t *testing.T) {
+func TestOrphanedFilesAreRemovedOrRestored(t *testing.T) {
 	h := newHost(t)
 	h.write(t, "/etc/b", "as it was\n")
 	a, b, keep := h.file("/etc/a", "a\n"), h.file("/etc/b", "b\n"), h.file("/etc/keep", "k\n")
@@ -428,15 +428,16 @@ func TestDirectoriesGoWithTheLast(t *testing.T) {
 	}
 }
 
-// TestPodsGoFirst checks that Pods are removed before the services that run them, even those installed later.
-func TestPodsGoFirst(t *testing.T) {
+// TestPodsAreRemovedBeforeTheirServices checks that Pods are removed before the services that run them, even those
+// installed later.
+func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 	h := newHost(t)
 	pods := container.Pods{Kubelet: "k.service", Runtime: "r.service", Remove: []string{"rm-pods"}, Tasks: "/run/tasks",
 		Mounts: []string{"/var/lib/k"}, Namespaces: "/run/netns/cni-", Slice: "k.slice"}
 	unit := h.file("/etc/systemd/system/k.service", "[Service]\n")
 	c := h.session(t)
 	mustApply(t, c, plan.Step{StepID: plan.StepID{Host: "m", Name: "runtime"},
-		Resources: []resource.Resource{h.file("/etc/r", "r\n"), podnetwork.PodNetwork{Links: []string{"cni0"}}, pods}})
+		Resources: []resource.Resource{h.file("/etc/r", "r\n"), podnetwork.Leftovers{Links: []string{"cni0"}}, pods}})
 	mustApply(t, c, plan.Step{StepID: plan.StepID{Host: "m", Name: "kubelet"}, Resources: []resource.Resource{
 		files.Directory{Path: "/var/lib/k", Purge: true}, unit, systemd.Unit{Name: "k.service", Active: true,
 			Enabled: true}}})
@@ -928,8 +929,8 @@ func TestFinishWhatWaits(t *testing.T) {
 	}
 }
 
-// TestErrorsTravel checks that the type of a resource's error reaches the client.
-func TestErrorsTravel(t *testing.T) {
+// TestErrorTypesReachTheClient checks that the type of a resource's error reaches the client.
+func TestErrorTypesReachTheClient(t *testing.T) {
 	h := newHost(t)
 	h.DeclareSysctl("a.b", "0", "")
 	h.LockSysctl("a.b", "mounted read-only", nil)
@@ -1093,11 +1094,11 @@ func TestModeAndRestart(t *testing.T) {
 }
 
 // A resource that the host does not record can still trigger a restart.
-func TestNoticedRestarts(t *testing.T) {
+func TestEventMarkerTriggersRestart(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
 	mustApply(t, c, h.service("one\n"))
-	noticed := files.Noticed{What: "the API", Event: "restore"}
+	noticed := files.EventMarker{What: "the API", Event: "restore"}
 	s := step(noticed, systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{noticed.ID()}})
 	for range 2 {
 		if mustApply(t, c, s); h.Restarts("a.service") != 1 {

@@ -58,7 +58,7 @@ func (f *findingList) addLeaseFindings(host string, leases podnetwork.LeaseFault
 	}
 	if len(leases.Detached) > 0 {
 		f.fail(host, "Pods cannot be reached, because the bridge cni0 was deleted or they were disconnected from it: "+
-			leases.DetachedPods(), `Run "kubewright apply" to restart these Pods`)
+			leases.DescribeDetached(), `Run "kubewright apply" to restart these Pods`)
 	}
 	if len(leases.Lost) > 0 {
 		f.warnWithKind(plan.KindAddressLease, host,

@@ -19,7 +19,7 @@ func isStuck(s *plan.StepChange) bool { return len(s.Unknown)+len(s.Blocked) > 0
 func unfinished(p *plan.Plan) map[plan.StepID]*plan.StepChange {
 	left := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
-		if s := &p.Steps[i]; s.Work() || isStuck(s) {
+		if s := &p.Steps[i]; s.HasWork() || isStuck(s) {
 			left[s.StepID] = s
 		}
 	}

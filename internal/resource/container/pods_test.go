@@ -60,7 +60,7 @@ func TestPodScenarios(t *testing.T) {
 	resourcetest.TryScenarios(t, kinds.Decode, []resourcetest.Scenario{{Name: "no pods", Resource: pods}})
 }
 
-func TestPodsGo(t *testing.T) {
+func TestPodsAreRemoved(t *testing.T) {
 	m, env := podHost(t, nil)
 	m.SetProgram("crictl", removes(env, "a", "b"))
 	var ops []string
@@ -90,7 +90,7 @@ func TestPodsGo(t *testing.T) {
 	}
 }
 
-func TestPodsOfOthersStay(t *testing.T) {
+func TestForeignPodsAreKept(t *testing.T) {
 	m, env := podHost(t, nil)
 	found, err := pods.Observe(t.Context(), env)
 	if err != nil || found.State != resource.Present || found.Value("/var/lib/kubelet/pods/1/volume") == "" ||

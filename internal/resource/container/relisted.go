@@ -19,19 +19,19 @@ type Relisted struct {
 	Pods []string `json:"pods"`
 }
 
-func (r Relisted) noticed() files.Noticed { return files.Noticed{Event: r.Since} }
+func (r Relisted) marker() files.EventMarker { return files.EventMarker{Event: r.Since} }
 
 // ID returns the same ID on every host.
 func (r Relisted) ID() resource.ID { return resource.ID{Kind: "relisted", Name: "watches"} }
 
 // Observe reads the last event that the host has handled.
 func (r Relisted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	return r.noticed().Observe(ctx, env)
+	return r.marker().Observe(ctx, env)
 }
 
 // Diff reports the restart if the host has not handled the event yet.
 func (r Relisted) Diff(o resource.Observed) []resource.Change {
-	if len(r.noticed().Diff(o)) == 0 {
+	if len(r.marker().Diff(o)) == 0 {
 		return nil
 	}
 	return []resource.Change{{What: "restart", Why: r.Since, Disturbs: true}}
@@ -55,5 +55,5 @@ func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Obser
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return err
 	}
-	return r.noticed().Apply(ctx, env, o)
+	return r.marker().Apply(ctx, env, o)
 }

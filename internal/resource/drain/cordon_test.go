@@ -58,7 +58,7 @@ func TestCordon(t *testing.T) {
 }
 
 // A node that stays in the cluster is uncordoned if a drain cordoned it, but never if a user did.
-func TestNodeThatStays(t *testing.T) {
+func TestOnlyTheCordonOfADrainIsRemoved(t *testing.T) {
 	for _, c := range []struct {
 		name, node, words string
 		cordoned          bool

@@ -47,7 +47,7 @@ func testPod(name, controller, metadata, spec string) string {
 		"}, status: {phase: Running, conditions: [{type: Ready, status: \"True\"}]}}"
 }
 
-func TestDrainInWords(t *testing.T) {
+func TestDrainDescribesItsChanges(t *testing.T) {
 	var many []string
 	for _, name := range []string{"g", "f", "e", "d", "c", "b", "a"} {
 		many = append(many, testPod(name, "ReplicaSet", "", ""))

@@ -144,7 +144,7 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 }
 
 // The progress message names the finalizer that blocks the deletion.
-func TestNodeThatIsHeld(t *testing.T) {
+func TestNodeDeletionNamesBlockingFinalizer(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	a.Put(strings.Replace(unreachableNode, "name: m1", "name: m1, finalizers: [a.b/c]", 1))
 	var said []string

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
 
-func TestWhatKeepsNodesFromBeingDrained(t *testing.T) {
+func TestReportListsDrainObstacles(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	hook := func(name, service, policy, resources string) string {
 		return "{name: " + name + ", failurePolicy: " + policy + ", clientConfig: {service: {namespace: a, name: " +

@@ -6,9 +6,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Noticed records that a machine has handled an event since it booted, so that restarts triggered by the event happen
-// only once. Unlike a File, it is never undone, so it causes no diff when it is no longer declared.
-type Noticed struct {
+// EventMarker records that a machine has handled an event since it booted, so that restarts triggered by the event
+// happen only once. Unlike a File, it is never undone, so it causes no diff when it is no longer declared.
+type EventMarker struct {
 	// What describes what the event changed: "the state of the API".
 	What string `json:"what"`
 	// Event identifies the event. Only the last event is recorded.
@@ -16,17 +16,17 @@ type Noticed struct {
 }
 
 // ID identifies the resource by What.
-func (n Noticed) ID() resource.ID { return resource.ID{Kind: "noticed", Name: n.What} }
+func (n EventMarker) ID() resource.ID { return resource.ID{Kind: "noticed", Name: n.What} }
 
-func (n Noticed) file() File { return NewFile("/run/kubewright-noticed", n.Event+"\n") }
+func (n EventMarker) file() File { return NewFile("/run/kubewright-noticed", n.Event+"\n") }
 
 // Observe reads the last event.
-func (n Noticed) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+func (n EventMarker) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	return n.file().Observe(ctx, env)
 }
 
 // Diff reports the event if it has not been recorded yet.
-func (n Noticed) Diff(o resource.Observed) []resource.Change {
+func (n EventMarker) Diff(o resource.Observed) []resource.Change {
 	if len(n.file().Diff(o)) == 0 {
 		return nil
 	}
@@ -34,6 +34,6 @@ func (n Noticed) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply records the event.
-func (n Noticed) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
+func (n EventMarker) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	return n.file().Apply(ctx, env, o)
 }

@@ -121,9 +121,9 @@ func TestFirewalldMergesPorts(t *testing.T) {
 	}
 }
 
-// TestFirewallPortsThatAreNotWantedAnyMore shrinks and changes a port list. Rules that Kubewright added are removed,
+// TestObsoletePortsAreClosed shrinks and changes a port list. Rules that Kubewright added are removed,
 // and pre-existing rules stay.
-func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
+func TestObsoletePortsAreClosed(t *testing.T) {
 	for _, c := range []struct {
 		tool        string
 		start       func(*hosttest.Machine)

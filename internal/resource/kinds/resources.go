@@ -35,7 +35,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoFirst},
 		[]resource.Resource{
-			container.Pods{}, podnetwork.PodNetwork{},
+			container.Pods{}, podnetwork.Leftovers{},
 		},
 	},
 	group{
@@ -69,7 +69,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			files.SetAside{}, files.Noticed{}, files.Required{},
+			files.SetAside{}, files.EventMarker{}, files.Required{},
 			systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, systemd.KubeletReconnected{},
 			mount.Required{},
 			kernel.LoopbackAddress{}, firewall.NftablesTables{}, kernel.ProxyARP{}, kernel.NetworkManagerReloaded{},

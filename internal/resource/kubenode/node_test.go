@@ -104,7 +104,7 @@ func TestNode(t *testing.T) {
 
 // Labels and taints that the kubelet already set are recorded, so that they are removed with their cluster file
 // entries.
-func TestNodeThatIsAsItShallBe(t *testing.T) {
+func TestExistingLabelsAndTaintsAreRecorded(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	a.Put(
 		"{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {a: b}}, spec: {taints: [{key: c, effect: " +

@@ -105,7 +105,7 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if o, err := c.file().Observe(ctx, env); err != nil || o.State == resource.Absent {
 		return err
 	}
-	left := PodNetwork{Links: []string{"vxlan.calico", "vxlan-v6.calico"}, Chains: []string{"cali-", "cali:"}}
+	left := Leftovers{Links: []string{"vxlan.calico", "vxlan-v6.calico"}, Chains: []string{"cali-", "cali:"}}
 	if err := left.Empty(ctx, env, resource.Observed{}); err != nil {
 		return err
 	}

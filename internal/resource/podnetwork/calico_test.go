@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-func TestCalicoGoes(t *testing.T) {
+func TestCalicoStateIsRemoved(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("eth0", "vxlan.calico")

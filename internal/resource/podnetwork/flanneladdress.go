@@ -95,23 +95,24 @@ func (f FlannelAddress) Diff(o resource.Observed) []resource.Change {
 // until it has announced the right one.
 func (f FlannelAddress) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	restarted := false
-	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime, func(ctx context.Context) (string, error) {
-		o, err := f.Observe(ctx, env)
-		switch d := resource.DetailsOf[*flannelAddresses](o); {
-		case err != nil:
-			return "", err
-		case d == nil || o.State == resource.Absent:
-			return "the node is not registered, or no API server responds", nil
-		case d.Configured != f.Address:
-			return "annotating the node", f.annotate(ctx, env)
-		case !f.needsRestart(d):
-			return "", nil
-		case !restarted:
-			restarted = true
-			return "restarting flannel", restartFlannel(ctx, env)
-		}
-		return "flannel still announces a different address", nil
-	})
+	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime,
+		func(ctx context.Context) (string, error) {
+			o, err := f.Observe(ctx, env)
+			switch d := resource.DetailsOf[*flannelAddresses](o); {
+			case err != nil:
+				return "", err
+			case d == nil || o.State == resource.Absent:
+				return "the node is not registered, or no API server responds", nil
+			case d.Configured != f.Address:
+				return "annotating the node", f.annotate(ctx, env)
+			case !f.needsRestart(d):
+				return "", nil
+			case !restarted:
+				restarted = true
+				return "restarting flannel", restartFlannel(ctx, env)
+			}
+			return "flannel still announces a different address", nil
+		})
 	if err == nil && why != "" {
 		err = fmt.Errorf("timed out after %s setting flannel's address on node %s to %s: %s; see \"journalctl -u "+
 			"kubelet\" and \"kubectl -n %s logs\"", kubenode.RegisterTime, f.Node, f.Address, why, flannelNamespace)

@@ -156,16 +156,17 @@ func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err := restartFlannel(ctx, env); err != nil {
 		return err
 	}
-	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime, func(ctx context.Context) (string, error) {
-		o, err := f.Observe(ctx, env)
-		if err != nil {
-			return "", err
-		}
-		if _, err := env.Files.Stat(flannelFile); err == nil && len(f.Diff(o)) == 0 {
-			return "", nil
-		}
-		return "flannel has not announced the Pod CIDR of node " + f.Node, nil
-	})
+	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime,
+		func(ctx context.Context) (string, error) {
+			o, err := f.Observe(ctx, env)
+			if err != nil {
+				return "", err
+			}
+			if _, err := env.Files.Stat(flannelFile); err == nil && len(f.Diff(o)) == 0 {
+				return "", nil
+			}
+			return "flannel has not announced the Pod CIDR of node " + f.Node, nil
+		})
 	if err == nil && why != "" {
 		err = fmt.Errorf("%s within %s of its restart; see \"kubectl -n %s logs\" for its Pod on this node",
 			why, kubenode.RegisterTime, flannelNamespace)

@@ -20,8 +20,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// AddressLeases ensures that the host-local plugin's address leases match a node's Pods. Leaked leases use up the Pod CIDR,
-// and a lost lease lets the plugin assign an address twice. It also restarts the Pods that have lost their bridge.
+// AddressLeases ensures that the host-local plugin's address leases match a node's Pods. Leaked leases use up the Pod
+// CIDR, and a lost lease lets the plugin assign an address twice. It also restarts the Pods that have lost their
+// bridge.
 type AddressLeases struct {
 	// Node, API, Network and Policy are the same as in PodAddresses.
 	Node    string      `json:"node"`
@@ -138,8 +139,8 @@ func (l AddressLeases) Observe(ctx context.Context, env *resource.Env) (resource
 // LostPods returns the names of the Pods that have lost a lease, abbreviated for display.
 func (f LeaseFaults) LostPods() string { return podsOf(f.Lost) }
 
-// DetachedPods returns the names of the Pods that have lost their bridge, abbreviated for display.
-func (f LeaseFaults) DetachedPods() string { return podsOf(f.Detached) }
+// DescribeDetached returns the names of the Pods that have lost their bridge, abbreviated for display.
+func (f LeaseFaults) DescribeDetached() string { return podsOf(f.Detached) }
 
 func podsOf(addresses []PodAddress) string {
 	var names []string
@@ -167,7 +168,7 @@ func (l AddressLeases) Diff(o resource.Observed) []resource.Change {
 			Why: fmt.Sprintf("it has the same IP address, %s, as the older Pod %s", d.Address, d.Owner)})
 	}
 	if len(f.Detached) > 0 {
-		changes = append(changes, resource.Change{What: "restart of " + f.DetachedPods(), Disturbs: true,
+		changes = append(changes, resource.Change{What: "restart of " + f.DescribeDetached(), Disturbs: true,
 			Why: "they are no longer connected to the node's bridge"})
 	}
 	return changes

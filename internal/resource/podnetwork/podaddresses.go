@@ -271,14 +271,15 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 // evictAll evicts stray Pods until none with a controller remains.
 func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
 	var remedies []string
-	why, err := resource.Poll(ctx, env, drain.EvictRetryInterval, drain.DefaultTimeout, func(ctx context.Context) (string, error) {
-		why, fixes, err := p.evictOnce(ctx, env, ranges)
-		remedies = fixes
-		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
-			return err.Error(), nil
-		}
-		return why, err
-	})
+	why, err := resource.Poll(ctx, env, drain.EvictRetryInterval, drain.DefaultTimeout,
+		func(ctx context.Context) (string, error) {
+			why, fixes, err := p.evictOnce(ctx, env, ranges)
+			remedies = fixes
+			if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
+				return err.Error(), nil
+			}
+			return why, err
+		})
 	if err == nil && why != "" {
 		err = fmt.Errorf("timed out after %s waiting for Pods to be replaced: %s. %s",
 			drain.DefaultTimeout, why, strings.Join(append(remedies, "Run the command again to continue"), ". "))

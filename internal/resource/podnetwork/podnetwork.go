@@ -14,9 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodNetwork represents the network state that the kubelet, kube-proxy and network plugins create on a machine and
+// Leftovers represents the network state that the kubelet, kube-proxy and network plugins create on a machine and
 // leave behind when they stop. It only cleans up; there is nothing to apply. A machine has one such resource.
-type PodNetwork struct {
+type Leftovers struct {
 	// Links lists network interfaces.
 	Links []string `json:"links,omitempty"`
 	// Ranges lists the Pod CIDRs whose routes are removed.
@@ -31,10 +31,10 @@ type PodNetwork struct {
 }
 
 // ID returns the same ID on every host.
-func (PodNetwork) ID() resource.ID { return resource.ID{Kind: "pod-network", Name: "kubelet"} }
+func (Leftovers) ID() resource.ID { return resource.ID{Kind: "pod-network", Name: "kubelet"} }
 
 // Observe reports which interfaces already exist. Interfaces that predate Kubewright belong to other software.
-func (n PodNetwork) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+func (n Leftovers) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("listing network interfaces: %w", err)
@@ -61,19 +61,19 @@ func routesLocalnet(env *resource.Env) bool {
 }
 
 // Diff reports no changes.
-func (PodNetwork) Diff(resource.Observed) []resource.Change { return nil }
+func (Leftovers) Diff(resource.Observed) []resource.Change { return nil }
 
 // Apply does nothing.
-func (PodNetwork) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
+func (Leftovers) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
 
 // Undo calls Empty.
-func (n PodNetwork) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+func (n Leftovers) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	return n.Empty(ctx, env, previous)
 }
 
 // Empty removes the interfaces, routes and rules. If any of the interfaces predates Kubewright, it removes nothing,
 // because the rules then belong to other software too.
-func (n PodNetwork) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+func (n Leftovers) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Present {
 		return nil
 	}
@@ -115,7 +115,7 @@ var iptablesPrograms = []string{"iptables-nft", "iptables-legacy", "iptables", "
 	"ip6tables"}
 
 // removeChains removes the iptables chains, their rules, and the rules in other chains that jump to them.
-func (n PodNetwork) removeChains(ctx context.Context, env *resource.Env) error {
+func (n Leftovers) removeChains(ctx context.Context, env *resource.Env) error {
 	for _, program := range iptablesPrograms {
 		saved, err := env.Output(ctx, program+"-save")
 		if errors.Is(err, fs.ErrNotExist) {
@@ -187,7 +187,7 @@ func target(rule []string) string {
 
 // removeTables removes the listed nftables tables. It also removes empty iptables tables, which were created implicitly
 // with their first rule.
-func (n PodNetwork) removeTables(ctx context.Context, env *resource.Env) error {
+func (n Leftovers) removeTables(ctx context.Context, env *resource.Env) error {
 	listed, err := env.Output(ctx, "nft", "list", "tables")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-var podNetwork = podnetwork.PodNetwork{
+var podNetwork = podnetwork.Leftovers{
 	Links: []string{"cni0", "flannel.1"}, Ranges: []string{"10.244.0.0/16"}, Tables: []string{"ip kube-proxy"},
 	Chains:  []string{"KUBE-", "CNI-"},
 	Cleanup: []string{"kube-proxy", "--cleanup"},
@@ -55,7 +55,7 @@ COMMIT
 COMMIT
 `
 
-func TestPodNetworkGoes(t *testing.T) {
+func TestLeftoversAreRemoved(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("lo", "eth0", "cni0", "flannel.1")
@@ -103,7 +103,7 @@ func TestPodNetworkGoes(t *testing.T) {
 	}
 }
 
-func TestPodNetworkOfOthersStays(t *testing.T) {
+func TestForeignPodNetworkIsKept(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("lo", "cni0")

@@ -134,17 +134,18 @@ func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.O
 
 // waitForRanges waits until the node has Pod CIDRs.
 func (f PodRangeFile) waitForRanges(ctx context.Context, env *resource.Env) (ranges string, err error) {
-	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime, func(ctx context.Context) (string, error) {
-		ranges, err = f.ranges(ctx, env)
-		_, passes := errors.AsType[resource.TransientError](err)
-		switch {
-		case err == nil && ranges == "":
-			return fmt.Sprintf("node %s has no Pod CIDR yet", f.Node), nil
-		case passes, errors.Is(err, fs.ErrNotExist):
-			return err.Error(), nil
-		}
-		return "", err
-	})
+	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime,
+		func(ctx context.Context) (string, error) {
+			ranges, err = f.ranges(ctx, env)
+			_, passes := errors.AsType[resource.TransientError](err)
+			switch {
+			case err == nil && ranges == "":
+				return fmt.Sprintf("node %s has no Pod CIDR yet", f.Node), nil
+			case passes, errors.Is(err, fs.ErrNotExist):
+				return err.Error(), nil
+			}
+			return "", err
+		})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
 			"timed out after %s waiting for the Pod CIDR of node %s: %s. kube-controller-manager assigns it "+

@@ -12,7 +12,7 @@ import (
 )
 
 // Started makes the kubelet start a static Pod with its current manifest. It is the remediation for
-// StaticPodRuns: it stops containers left from older manifests and restarts the kubelet, which does not stop any Pod.
+// Runs: it stops containers left from older manifests and restarts the kubelet, which does not stop any Pod.
 //
 // A kubelet may never start manifests that change within seconds of its own start (kubernetes/kubernetes#134908, seen
 // with 1.37.1). A kubelet that cannot reach the API server does not stop Pods that it did not start.

@@ -93,7 +93,7 @@ func TestStaticPodStarted(t *testing.T) {
 	}
 }
 
-func TestStaticPodStartedOfWhoDoesNotAnswer(t *testing.T) {
+func TestStartedFailsWithoutRuntime(t *testing.T) {
 	env := hosttest.New("m", nil).Env(nil)
 	if o, err := (staticpod.Started{Name: "etcd", Digest: "now"}).Observe(
 		t.Context(), env); err == nil {

@@ -249,7 +249,7 @@ func TestReboot(t *testing.T) {
 }
 
 // Undoing a timer also resets its service and removes its timestamp file.
-func TestTimerGoes(t *testing.T) {
+func TestUndoOfTimerResetsItsServiceAndTimestamp(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	const stamp = "/var/lib/systemd/timers/stamp-a.timer"
