@@ -38,13 +38,13 @@ controller manager, and reminds you to do so.
 Manifests and charts are applied last. If one fails, only the entries that list it in "after" are skipped, and apply
 exits with 1.
 
-Some destructive plans are refused, because they usually come from the wrong cluster file. If the refusal mentions
---force, that flag overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster
-name (in scripts, pass --yes and --cluster NAME).
+Some plans are refused, because they lose data or may break a host. If the refusal mentions --allow REASON, that flag
+overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster name (in scripts, pass
+--yes and --cluster NAME). --force overrides all such refusals at once.
 
 Before it removes a host, a chart or a CustomResourceDefinition, apply backs up etcd. If that fails, it stops, unless
-you pass --force or it removes only unreachable hosts. While deletionProtection is on, removing a host, chart, manifest
-or add-on needs the cluster name, even with --yes or a saved plan.
+you pass --allow BackupFailed or it removes only unreachable hosts. While deletionProtection is on, removing a host,
+chart, manifest or add-on needs the cluster name, even with --yes or a saved plan.
 
 On a terminal, apply shows the progress of each host, with failures above. If the hosts do not fit on the screen, it
 shows totals and the most relevant hosts. Without a terminal, it prints a line whenever a step starts, waits or
@@ -56,15 +56,15 @@ Only one run can change a cluster at a time. A second run waits, and shows who h
 Press Ctrl-C once to stop after the running steps, or twice to abort. Both are safe: run the command again to
 resume.`,
 		Example: "  kubewright apply\n  kubewright apply prod.yaml --yes\n  kubewright apply changes.plan\n" +
-			"  kubewright apply --yes --output json\n  kubewright apply --force\n" +
-			"  kubewright apply prod.yaml --force --yes --cluster prod",
+			"  kubewright apply --yes --output json\n  kubewright apply --allow MassRemoval\n" +
+			"  kubewright apply prod.yaml --allow PortInUse --yes --cluster prod",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			in, err := readInput(c, args, true)
 			if err != nil {
 				return err
 			}
-			if f.force || f.consent.name != "" {
+			if f.allow.All || len(f.allow.Reasons) > 0 || f.consent.name != "" {
 				err = f.consent.check(c, f.output)
 			} else if !f.consent.yes && in.saved == nil {
 				err = requireInteractive(c, f.output)
@@ -77,11 +77,10 @@ resume.`,
 	}
 	f.add(c, "o")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false,
-		"do not ask for confirmation; with --force, also requires --cluster")
-	c.Flags().BoolVar(&f.force, "force", false,
-		"apply a plan that was refused as destructive; asks you to type the cluster name")
+		"do not ask for confirmation; with --allow or --force, also requires --cluster")
+	f.addAllow(c)
 	c.Flags().StringVar(&f.consent.name, "cluster", "",
-		"cluster name, to confirm together with --yes; for --force and deletionProtection")
+		"cluster name, to confirm together with --yes; for --allow, --force and deletionProtection")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	f.addLockTimeout(c)
 	return c
@@ -181,7 +180,7 @@ func onlyBlocked(e *engine.IncompleteError) bool {
 }
 
 // confirmPlan asks the user to confirm a plan, unless flags have already confirmed it. A saved plan counts as
-// confirmed, except for the losses that --force accepts.
+// confirmed, except for the losses that --allow accepts.
 func confirmPlan(c *cobra.Command, p *plan.Plan, consent nameConfirmation, saved bool, cluster string) error {
 	switch {
 	case p.Counts().Hosts == 0, p.Protected: // the engine calls confirmRemovals next

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -21,7 +22,7 @@ type clusterFlags struct {
 	upgradeTo         string
 	acceptNewHostKeys bool
 	lockTimeout       time.Duration
-	force             bool // force allows destructive changes that would otherwise be refused.
+	allow             condition.Allowed
 	allowOlder        bool // allowOlder lets this program change what a newer Kubewright wrote.
 	// consent holds --yes and --cluster, for the commands that can remove something.
 	consent nameConfirmation

@@ -22,7 +22,8 @@ cluster without being reset.
 The number of control plane nodes must be odd, so remove them in pairs, or use "kubewright node replace". The last
 one cannot be removed.
 
-Without --force, apply refuses to remove half of all hosts, all workers, or most control plane nodes at once.`,
+Without --allow MassRemoval, apply refuses to remove half of all hosts, all workers, or most control plane
+nodes at once.`,
 		Example: "  kubewright node remove worker07\n  kubewright node remove cp4 cp5\n" +
 			"  kubewright node remove worker07 worker08 --apply --yes",
 		Args: cobra.MinimumNArgs(1),

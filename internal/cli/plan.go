@@ -25,8 +25,8 @@ shows the changes by host and step: file diffs, restarts and their reasons, and 
 determined. It takes no locks and changes no configuration, but leaves the agent binary in
 /var/lib/kubewright/agent.
 
-If a destructive change is refused, the plan states whether "kubewright apply --force" can override the refusal. To
-preview the result, pass --force.
+If a change is refused, the plan states whether "kubewright apply --allow REASON" can override the refusal. To preview
+the result, pass the same flag.
 
 With --to, it previews an upgrade, as if the cluster file specified that Kubernetes version.
 
@@ -37,7 +37,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 --detailed-exitcode, it exits with 0 if there are no changes, 1 on errors, and 2 if changes are pending.`,
 		Example: "  kubewright plan\n  kubewright plan prod.yaml --full\n" +
 			"  kubewright plan --out changes.plan && kubewright apply changes.plan\n" +
-			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --force\n" +
+			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --allow MassRemoval\n" +
 			"  kubewright plan --to v1.37.3",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -78,11 +78,8 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				if err := savePlan(p, w.saved, out); err != nil {
 					return err
 				}
-				force := ""
-				if len(p.Overridden()) > 0 {
-					force = " --force"
-				}
-				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out, force)
+				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out,
+					allowFlags(p))
 			}
 			if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
 				return err
@@ -97,8 +94,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 	c.Flags().StringVar(&out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
-	c.Flags().BoolVar(&f.force, "force", false,
-		"preview what \"kubewright apply --force\" would do")
+	f.addAllow(c)
 	c.Flags().StringVar(&f.upgradeTo, "to", "",
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file

@@ -45,6 +45,7 @@ func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s exits with %d:\n%s", line, code, out)
 		}
 	}
+	c.mustRun(t, "plan --allow ClusterRename")
 	if out := c.mustRun(t, "apply --force --yes --cluster staging"); !c.belongsTo("staging") {
 		t.Errorf("--force does not rename the cluster:\n%s", out)
 	}

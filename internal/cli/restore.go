@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -68,7 +69,7 @@ restore, run the command again.`,
 				return err
 			}
 			defer w.Close()
-			err = restore(c, w, args[0], keys, f.force, func(r operation.RestorePreview) error {
+			err = restore(c, w, args[0], keys, f.allow, func(r operation.RestorePreview) error {
 				return w.confirmPreview(c, f.output, func(out io.Writer) error {
 					return report.RestorePreview(out, r, time.Now())
 				})
@@ -95,8 +96,7 @@ restore, run the command again.`,
 	f.inputs = cluster.Selection{Required: cluster.PlanInputs, Optional: cluster.AllInputs}
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
-	c.Flags().BoolVar(&f.force, "force", false,
-		"continue despite destructive changes that would be refused, as with apply --force")
+	f.addAllow(c)
 	c.Flags().StringVarP(&identity, "identity", "i", "", "key `file` that decrypts the backup")
 	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
@@ -126,13 +126,13 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 }
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
-func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, force bool,
+func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, allow condition.Allowed,
 	ask func(operation.RestorePreview) error) error {
 	if begun := operation.InterruptedRestore(w.Session); operation.IsNewest(name) && !isFile(name) && begun != "" {
 		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
 	from := func(path string) error {
-		r := operation.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Force: force}
+		r := operation.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Allow: allow}
 		return r.Run(c.Context(), w.Session, ask)
 	}
 	if isFile(name) {

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -105,7 +106,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	} else if f.onlyControlPlanes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
-	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Force: f.force,
+	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Allow: f.allow,
 		Version: versionFromBuildInfo(debug.ReadBuildInfo()).Version, AllowOlder: f.allowOlder}
 	w.apply.File = in.content
 	var found *foundBundles
@@ -162,7 +163,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if f.skipsForeign {
 		operation.ExcludeForeignHosts(w.Session)
 	}
-	if f.checksClusterName && !f.force {
+	if f.checksClusterName && !f.allow.Has(condition.ClusterRename) {
 		hosts, _ := w.FileHosts()
 		if err := inventory.FindForeignCore(w.cluster, hosts).Err(); err != nil {
 			return nil, err

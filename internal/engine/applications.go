@@ -46,9 +46,7 @@ func (x *Execution) Review(p *plan.Plan) {
 // HeldBack returns the application steps and findings of the latest round.
 func (x *Execution) HeldBack() HeldBack {
 	held := x.latest.held
-	if x.loop.Force {
-		held.Findings = override(held.Findings, x.agreed)
-	}
+	held.Findings = override(held.Findings, x.loop.Allow, x.agreed)
 	return held
 }
 

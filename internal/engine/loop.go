@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -14,8 +15,8 @@ import (
 type Loop struct {
 	Target Target
 	Events event.Sink
-	// Force overrides the blocking findings that warn of a loss, as far as they appear in an operation's first plan.
-	Force bool
+	// Allow overrides the blocking findings that warn of a loss, as far as they appear in an operation's first plan.
+	Allow condition.Allowed
 	// ConfirmRemovals is called before removals from a cluster with deletion protection, and returns nil once the user
 	// has given the cluster's name. Without it, such removals are refused.
 	ConfirmRemovals func(*ProtectedError) error

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -234,7 +235,8 @@ func TestLoopRules(t *testing.T) {
 				target := &loopTarget{failures: c.failures, orphans: c.orphans, interrupt: cancel,
 					interruptIn: c.interruptIn}
 				confirmations := 0
-				_, err := engine.Loop{Target: target, Events: func(event.Event) {}, Force: c.force,
+				_, err := engine.Loop{Target: target, Events: func(event.Event) {},
+					Allow: condition.Allowed{All: c.force},
 					Hooks: engine.Hooks{
 						Confirm: func(*plan.Plan) error {
 							confirmations++

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -25,10 +26,7 @@ func TestOverride(t *testing.T) {
 		{force: true, agreed: map[string]bool{many.Loss: true},
 			want: "two clusters blocks, 9 of 12 hosts leave overridden, a key goes blocks"},
 	} {
-		findings := []plan.Finding{hard, many, other}
-		if c.force {
-			findings = override(findings, c.agreed)
-		}
+		findings := override([]plan.Finding{hard, many, other}, condition.Allowed{All: c.force}, c.agreed)
 		var got []string
 		for _, p := range findings {
 			got = append(got, fmt.Sprint(p.Message, map[bool]string{true: " blocks"}[p.Blocks],

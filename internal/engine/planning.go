@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -91,9 +92,7 @@ func checkOwnHosts(v Snapshot, steps []plan.Step) error {
 func (x *Execution) plan(ctx context.Context) (err error) {
 	next := &x.latest
 	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Problems: next.Findings}
-	if x.loop.Force {
-		in.Problems = override(in.Problems, x.agreed)
-	}
+	in.Problems = override(in.Problems, x.loop.Allow, x.agreed)
 	if next.Complete != nil {
 		return x.planComplete(ctx, in, next)
 	}
@@ -106,12 +105,12 @@ func (x *Execution) plan(ctx context.Context) (err error) {
 	return err
 }
 
-// override unblocks the findings that the user overrode with --force; agreed is nil before the confirmation. A finding
+// override unblocks the findings that the user overrode with --allow; agreed is nil before the confirmation. A finding
 // that first appears after the confirmation still blocks, because the user did not agree to its destructive effect.
-func override(findings []plan.Finding, agreed map[string]bool) []plan.Finding {
+func override(findings []plan.Finding, allow condition.Allowed, agreed map[string]bool) []plan.Finding {
 	findings = slices.Clone(findings)
 	for i, f := range findings {
-		if agreed == nil || agreed[f.Loss] {
+		if allow.Has(f.Reason) && (agreed == nil || agreed[f.Loss]) {
 			findings[i] = f.Override()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -99,12 +100,14 @@ func (x *Execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.
 	switch err := x.backUp(ctx, r.Backup.Attempts); {
 	case err == nil, errors.Is(err, ErrInterrupted):
 		return err
-	case x.loop.Force, r.onlyUnreachableHosts(removals): // replacing a dead host is a repair, and must stay possible
+	case x.loop.Allow.Has(condition.BackupFailed),
+		r.onlyUnreachableHosts(removals): // replacing a dead host is a repair, and must stay possible
 		x.event(event.Event{Kind: event.Warning, Message: "continuing without a backup: " + err.Error()})
 		return nil
 	default:
 		return fmt.Errorf("nothing was changed, because the backup before removing %s failed: %w\n"+
-			"To continue without a backup, run \"kubewright apply --force\"", joinSubjects(removals), err)
+			"To continue without a backup, run \"kubewright apply --allow BackupFailed\"",
+			joinSubjects(removals), err)
 	}
 }
 

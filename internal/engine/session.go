@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -43,9 +44,9 @@ type Options struct {
 	// LockFirst indicates that Session.Lock is the first call on the session. Opening the session then skips gathering
 	// facts, because Lock gathers them.
 	LockFirst bool
-	// Force overrides the blocking findings that warn of a loss, such as deleted data. A run overrides only the
+	// Allow overrides the blocking findings that warn of a loss, such as deleted data. A run overrides only the
 	// findings in the plan that the user confirmed.
-	Force bool
+	Allow condition.Allowed
 	// ConfirmRemovals sets Loop.ConfirmRemovals.
 	ConfirmRemovals func(*ProtectedError) error
 	// Run holds further options for running plans. The zero value is valid.
@@ -166,7 +167,7 @@ func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 
 // Plan returns the plan of an operation's first round. It takes no locks and changes nothing.
 func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
-	p, err := Loop{Target: s, Force: s.o.Force}.Plan(ctx, op)
+	p, err := Loop{Target: s, Allow: s.o.Allow}.Plan(ctx, op)
 	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
 		p.Problems = append(p.Problems, plan.Finding{Careful: true, Message: outdated.Error()})
 	}
@@ -175,7 +176,7 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 
 // Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
-	v, err := Loop{Target: s, Events: s.o.Events, Force: s.o.Force, Steps: s.o.Run, Hooks: hooks,
+	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: s.o.Run, Hooks: hooks,
 		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder()}.Run(ctx, op)
 	if superseded := s.fleet.Superseded(); err != nil && superseded != nil {
 		return v, superseded // every remaining step failed for this reason

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
@@ -58,8 +59,8 @@ type Restore struct {
 	File string
 	// Keys decrypts the backup. If it is empty, the cluster's own backup key from a control plane is used.
 	Keys backup.KeyFile
-	// Force overrides the blocking findings that warn of a loss.
-	Force bool
+	// Allow overrides the blocking findings that warn of a loss.
+	Allow condition.Allowed
 }
 
 // Run takes the host locks, copies the backup to the hosts, and restores it. It calls the ask callback to confirm the
@@ -169,7 +170,7 @@ func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) err
 // begin returns the first stage of the restore, and what is known about its effects before that stage. It continues an
 // interrupted restore of the same backup, and otherwise uses the given ID.
 func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoration, RestorePreview) {
-	op := restoration{apply: r.Apply, force: r.Force, taken: a.Time, Restore: component.Restore{
+	op := restoration{apply: r.Apply, allow: r.Allow, taken: a.Time, Restore: component.Restore{
 		ID: id, Bump: revisionBump(a.Revision, v.Time),
 		Backup: etcdmember.BackupFetched{Name: a.Name, Digest: a.Digest, Size: a.Size, State: a.State,
 			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -48,7 +49,7 @@ type restoration struct {
 	component.Restore
 	stage restoreStage
 	apply Apply
-	force bool
+	allow condition.Allowed
 	// taken is the time of the backup, and hostsThen names the hosts that the cluster had at that time.
 	taken     time.Time
 	hostsThen []string
@@ -124,7 +125,7 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 	// A restore leaves manifests and charts as they are in the backup.
 	whole.Findings = slices.DeleteFunc(whole.Findings, func(f plan.Finding) bool { return f.Application != "" })
 	for i, f := range whole.Findings {
-		if r.force {
+		if r.allow.Has(f.Reason) {
 			whole.Findings[i] = f.Override()
 		}
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.

@@ -367,7 +367,7 @@ func TestForce(t *testing.T) {
 		}
 		for _, force := range []bool{false, true} {
 			p := f.operator(fmt.Sprint("force ", force)).with(leaves)
-			p.Force, rounds = force, 0
+			p.Allow.All, rounds = force, 0
 			s, err := open(context.Background(), p)
 			if err != nil {
 				t.Fatal(err)
@@ -383,7 +383,7 @@ func TestForce(t *testing.T) {
 			case !ok:
 				t.Errorf("with force %t: %v", force, err)
 			case !force && (!strings.Contains(err.Error(), message) || len(overridden) > 0 || left() > 0 ||
-				!strings.Contains(err.Error(), `"kubewright apply --force" overrides this: `+loss)):
+				!strings.Contains(err.Error(), `"kubewright apply --allow MassRemoval" overrides this: `+loss)):
 				t.Errorf("without force, %d hosts were removed: %v", left(), err)
 			case force && (len(overridden) != 1 || !strings.Contains(overridden[0].Message, message) ||
 				left() != len(workers)):

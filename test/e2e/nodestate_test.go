@@ -184,13 +184,14 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 	orphans := strings.Fields(o.on(t, "m2", "pgrep -x testserver"))
 	sandbox := o.on(t, "m2", "crictl pods -q --no-trunc --state ready --name older")
 	o.zeroHeader(t, "m2", containerdRoot+database)
-	o.awaitHealth(t, false, "the store of containerd is corrupt", "invalid database", "kubewright apply --force")
+	o.awaitHealth(t, false, "the store of containerd is corrupt", "invalid database",
+		"kubewright apply --allow CorruptStore")
 	o.doctorNames(t, "the store of the container runtime is corrupt", "invalid database")
-	if r := o.run(t, "apply", "--yes"); r.code == 0 || !mentionsAll(r, "--force", "invalid database", aside) {
-		t.Fatalf("apply without --force exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+	if r := o.run(t, "apply", "--yes"); r.code == 0 || !mentionsAll(r, "CorruptStore", "invalid database", aside) {
+		t.Fatalf("apply without --allow exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	o.on(t, "m2", "! test -e "+aside+" && kill -0 "+strings.Join(orphans, " "))
-	o.must(t, "apply", "--yes", "--force", "--cluster", "e2e")
+	o.must(t, "apply", "--yes", "--allow", "CorruptStore", "--cluster", "e2e")
 	o.on(t, "m2", "test -s "+aside+database+" && ! pgrep -x testserver && ! grep -r "+sandbox+" "+leaseDir)
 	o.testserver(t, "m2")
 	o.awaitStarted(t, "older")

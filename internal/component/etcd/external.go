@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -331,6 +332,7 @@ func (p *externalProblems) checkClusterID() {
 				s.Cluster, strings.Join(known, ", ")),
 			Remedy: "List the endpoints of the original etcd cluster. An etcd restored from a snapshot has the " +
 				"same data under a new cluster ID",
+			Reason: condition.EtcdReplaced,
 			Loss: "unless this etcd was restored from a snapshot of the same data, the cluster loses all of its " +
 				"objects and adopts the data in this etcd"})
 		return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -22,6 +23,7 @@ func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 		Remedy: "Add these lines to /etc/fapolicyd/rules.d/05-kubewright.rules, before any deny rule: \"" +
 			strings.Join(rules, `", "`) + "\". Then run \"fagenrules && systemctl try-restart fapolicyd\""}
 	if f.Identity.Cluster == "" {
+		finding.Reason = condition.Fapolicyd
 		finding.Blocks, finding.Loss = true, "if fapolicyd denies a binary, the host is left partly installed"
 	}
 	return []plan.Finding{finding}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -40,6 +41,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			finding.Remedy = "Run \"" + kernel.InstallExtraModules + "\""
 		}
 		if len(users[m]) > 0 && f.Identity.Cluster == "" {
+			finding.Reason = condition.ModuleMissing
 			finding.Blocks, finding.Loss = true, "Pods on this node may be unreachable"
 		}
 		if m == facts.NftCompat {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -104,6 +105,7 @@ func oldKernel(host string, f facts.Host, byDefault string) plan.Finding {
 	if f.Kubernetes.Joined && byDefault == v1alpha1.IPTables {
 		// Block the whole plan: the DaemonSet would roll out to a blocked host anyway.
 		p.Host, p.Blocks, p.Message = "", true, host+": "+p.Message
+		p.Reason = condition.KernelTooOld
 		p.Loss = "kube-proxy will not start on " + host
 	}
 	return p

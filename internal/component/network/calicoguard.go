@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -31,6 +32,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
 				"plugins, Calico does not assign addresses from each node's Pod CIDR", n.Plugin),
 			Remedy: "Revert the change. To use NetworkPolicies with flannel or routed, set network.policy: true",
+			Reason: condition.PluginChange,
 			Loss:   "Pods cannot reach each other until you have rebooted every node"}}
 	case routed:
 		for _, cidr := range slices.Sorted(maps.Keys(had.BlockSizes)) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -62,7 +63,8 @@ func PortsInUse(c component.Context) []plan.Finding {
 		if len(who) > 0 {
 			list = append(list, plan.Finding{Host: h.Name, Kind: plan.KindPorts, Blocks: true,
 				Message: PortsMessage + strings.Join(who, "; "), Remedy: PortsRemedy,
-				Loss: "components that need these ports on " + h.Name + " may fail to start"})
+				Reason: condition.PortInUse,
+				Loss:   "components that need these ports on " + h.Name + " may fail to start"})
 		}
 	}
 	return list

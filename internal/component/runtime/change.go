@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -104,7 +105,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		if from.Docker.External {
 			loss = "Pods on " + h.Name + " will lose the images that exist only in its Docker"
 		}
-		return plan.Finding{Host: h.Name, Blocks: true, Loss: loss,
+		return plan.Finding{Host: h.Name, Blocks: true, Reason: condition.RuntimeDown, Loss: loss,
 			Message: change + ", but Docker is not responding, so its images cannot be copied",
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}

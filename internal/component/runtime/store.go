@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -44,6 +45,7 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
 	if finding.Careful = store.OnlyBundle; !store.OnlyBundle {
+		finding.Reason = condition.CorruptStore
 		finding.Blocks, finding.Loss = true, "images on "+h.Name+" that are not in the bundle are lost"
 		finding.Remedy = "The store may hold your own images: check that they can be pulled or imported again"
 	}
@@ -64,7 +66,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 	case store.OnlyBundle:
 		finding.Remedy = `Run "kubewright apply"` + effect
 	default:
-		finding.Remedy = `Run "kubewright apply --force"` + effect +
+		finding.Remedy = `Run "kubewright apply --allow CorruptStore"` + effect +
 			", and other images must be pulled or imported again"
 	}
 	return finding, true

@@ -27,7 +27,7 @@ func TestCorruptStore(t *testing.T) {
 		remedy         string
 	}{
 		{facts.RuntimeStore{OnlyBundle: true}, false, false, `"kubewright apply" to`},
-		{facts.RuntimeStore{}, true, false, `"kubewright apply --force" to`},
+		{facts.RuntimeStore{}, true, false, `"kubewright apply --allow CorruptStore" to`},
 		{facts.RuntimeStore{OnlyBundle: true, Sharing: []string{"moby"}}, true, true, "Reboot the host"},
 	} {
 		f.Kubernetes.Store = want.store

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -72,6 +73,7 @@ func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 		f := plan.Finding{Careful: true, Message: o.String(), Remedy: o.Remedy}
 		if o.Irreplaceable && !begun {
 			f.Careful, f.Blocks = false, true
+			f.Reason = condition.PodsRejected
 			f.Loss = "the upgrade may stop halfway, when a rollback already requires restoring a backup"
 		}
 		list = append(list, f)

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -73,6 +74,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 			all.removed, all.total, planes.removed, planes.total, workers.removed, workers.total),
 		Remedy: "Add the hosts that should stay back to the file, or remove fewer hosts at a time; \"kubewright " +
 			"recover-config --from HOST\" retrieves the last applied file",
+		Reason: condition.MassRemoval,
 		Loss: fmt.Sprintf(
 			"the cluster's data on these hosts is deleted, and their Pods must fit on the remaining %d",
 			all.total-all.removed)}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -62,6 +63,7 @@ func (f Foreign) Findings() []plan.Finding {
 		return nil
 	}
 	return []plan.Finding{{Blocks: true, Message: f.String(), Remedy: correctFile,
+		Reason: condition.ClusterRename,
 		Loss: fmt.Sprintf("cluster %s will be renamed to %s, and will lose whatever this file omits", f.Cluster,
 			f.InFile)}}
 }

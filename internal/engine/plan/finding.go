@@ -1,5 +1,7 @@
 package plan
 
+import "github.com/kubewright/kubewright/internal/cluster/condition"
+
 // Kind classifies a finding, so that code which diagnoses causes does not have to parse messages.
 type Kind string
 
@@ -72,6 +74,8 @@ type Finding struct {
 	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
 	Message  string   `json:"message,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`
+	// Reason classifies the finding. With a Loss, it is one of condition.Allowable.
+	Reason condition.Reason `json:"reason,omitempty"`
 	// Application names the user's manifest or chart that the finding concerns, if any. Such a finding blocks only the
 	// steps of that entry.
 	Application string `json:"application,omitempty"`
@@ -81,7 +85,7 @@ type Finding struct {
 	Blocks bool `json:"blocks,omitempty"`
 	// Careful marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
 	Careful bool `json:"careful,omitempty"`
-	// Loss states what is lost if a blocking finding is overridden with --force, as a sentence without a final period.
+	// Loss states what is lost if a blocking finding is overridden with --allow, as a sentence without a final period.
 	// It is empty if the finding cannot be overridden, which is the usual case: the steps could not succeed, or their
 	// effect is unknown.
 	Loss string `json:"loss,omitempty"`
@@ -100,7 +104,7 @@ func (f Finding) Judged() Finding {
 	return f
 }
 
-// Override turns a blocking finding into a warning, as --force does, if the finding states what would be lost. It
+// Override turns a blocking finding into a warning, as --allow does, if the finding states what would be lost. It
 // returns other findings unchanged.
 func (f Finding) Override() Finding {
 	if f.Blocks && f.Loss != "" {
@@ -109,7 +113,7 @@ func (f Finding) Override() Finding {
 	return f
 }
 
-// Overridden reports whether the finding would block the plan without --force.
+// Overridden reports whether the finding would block the plan without --allow.
 func (f Finding) Overridden() bool { return f.Careful && f.Loss != "" }
 
 // harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
@@ -125,9 +129,9 @@ func (f Finding) String() string {
 	}
 	switch {
 	case f.Overridden():
-		s += ". Overridden (--force): " + f.Loss
+		s += ". Overridden (" + f.Reason.Flag() + "): " + f.Loss
 	case f.Blocks && f.Loss != "":
-		s += ". \"kubewright apply --force\" overrides this: " + f.Loss
+		s += ". \"kubewright apply " + f.Reason.Flag() + "\" overrides this: " + f.Loss
 	}
 	return s
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -78,7 +79,7 @@ func TestDeletionProtectionNeedsConfirmation(t *testing.T) {
 		c := newRemovingCluster(tc.removes)
 		c.snapshot.Stored.DeletionProtection = tc.stored
 		c.snapshot.Cluster = &cluster.Cluster{Cluster: &v1alpha1.Cluster{DeletionProtection: tc.file}}
-		l := engine.Loop{Force: true}
+		l := engine.Loop{Allow: condition.Allowed{All: true}}
 		if tc.confirms {
 			l.ConfirmRemovals = func(*engine.ProtectedError) error { return nil }
 		}
@@ -104,10 +105,12 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		"unavailable":  {removes: chart, want: "a", says: "no backup will be taken before removing chart x: no etcd"},
 		"blocked":      {removes: chart, attempts: "good", blocked: true},
 		"second host":  {removes: chart, attempts: "bad good", want: "bad fails, good, a"},
-		"failed":       {removes: chart, attempts: "bad", want: "bad fails", says: "apply --force"},
-		"forced":       {removes: chart, attempts: "bad", force: true, want: "bad fails, a", says: "continuing"},
-		"a live host":  {removes: host, attempts: "bad", reachable: true, want: "bad fails", says: "apply --force"},
-		"a dead host":  {removes: host, attempts: "bad", want: "bad fails, a", says: "continuing"},
+		"failed": {removes: chart, attempts: "bad", want: "bad fails",
+			says: "apply --allow BackupFailed"},
+		"forced": {removes: chart, attempts: "bad", force: true, want: "bad fails, a", says: "continuing"},
+		"a live host": {removes: host, attempts: "bad", reachable: true, want: "bad fails",
+			says: "apply --allow BackupFailed"},
+		"a dead host": {removes: host, attempts: "bad", want: "bad fails, a", says: "continuing"},
 	} {
 		c := newRemovingCluster(tc.removes)
 		c.fails, c.backup.Unavailable = "bad", "no etcd"
@@ -120,7 +123,11 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		if tc.reachable {
 			c.snapshot.Leaving[0].Host = &facts.Host{}
 		}
-		said := fmt.Sprint(c.run(t, engine.Loop{Force: tc.force}))
+		allow := condition.Allowed{Reasons: []condition.Reason{condition.MassRemoval}}
+		if tc.force {
+			allow.Reasons[0] = condition.BackupFailed
+		}
+		said := fmt.Sprint(c.run(t, engine.Loop{Allow: allow}))
 		if got := strings.Join(c.log, ", "); got != tc.want || !strings.Contains(said, tc.says) {
 			t.Errorf("%s: ran %q and said %s; want %q and %q", name, got, said, tc.want, tc.says)
 		}

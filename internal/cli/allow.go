@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// addAllow adds --allow and --force.
+func (f *clusterFlags) addAllow(c *cobra.Command) {
+	var names []string
+	for _, r := range condition.Allowable() {
+		names = append(names, string(r))
+	}
+	valid := strings.Join(names, ", ")
+	c.Flags().Func("allow", "override refusals with this `reason`; may be repeated: "+valid, func(list string) error {
+		for name := range strings.SplitSeq(list, ",") {
+			if !slices.Contains(names, name) {
+				return fmt.Errorf("expected one of %s", valid)
+			}
+			f.allow.Reasons = append(f.allow.Reasons, condition.Reason(name))
+		}
+		return nil
+	})
+	_ = c.RegisterFlagCompletionFunc("allow", offer(true, fixedChoices(names...))) // the flag exists
+	c.Flags().BoolVar(&f.allow.All, "force", false,
+		"like --allow with every reason, including the removal of most hosts; prefer --allow")
+}
+
+// allowFlags returns the flags that apply needs for a plan, each after a space.
+func allowFlags(p *plan.Plan) string {
+	var flags []string
+	for _, f := range p.Overridden() {
+		flags = append(flags, " "+f.Reason.Flag())
+	}
+	slices.Sort(flags)
+	return strings.Join(slices.Compact(flags), "")
+}

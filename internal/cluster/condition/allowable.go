@@ -1,0 +1,38 @@
+package condition
+
+import "slices"
+
+// Reasons for refusing a plan.
+const (
+	BackupFailed  Reason = "BackupFailed"  // the backup before a removal failed
+	ClusterRename Reason = "ClusterRename" // the hosts belong to a cluster of another name
+	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
+	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries
+	KernelTooOld  Reason = "KernelTooOld"  // a kernel is too old for kube-proxy's mode
+	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
+	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
+	PluginChange  Reason = "PluginChange"  // the network plugin changes to or from Calico
+)
+
+// Allowable returns the reasons of the refusals that a user can override.
+func Allowable() []Reason {
+	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, KernelTooOld, MassRemoval,
+		ModuleMissing, PluginChange, PodsRejected, PortInUse, RuntimeDown}
+}
+
+// Flag returns the narrowest flag that overrides a refusal with this reason.
+func (r Reason) Flag() string {
+	if slices.Contains(Allowable(), r) {
+		return "--allow " + string(r)
+	}
+	return "--force"
+}
+
+// Allowed holds the refusals that the user overrides: all of them with --force, or some with --allow.
+type Allowed struct {
+	All     bool
+	Reasons []Reason
+}
+
+// Has reports whether refusals with the given reason are overridden.
+func (a Allowed) Has(r Reason) bool { return a.All || slices.Contains(a.Reasons, r) }
