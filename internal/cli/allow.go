@@ -13,8 +13,15 @@ import (
 
 // addAllow adds --allow and --force.
 func (f *clusterFlags) addAllow(c *cobra.Command) {
+	f.addAllowFor(c, condition.Allowable()...)
+	c.Flags().BoolVar(&f.allow.All, "force", false,
+		"like --allow with every reason, including the removal of most hosts; prefer --allow")
+}
+
+// addAllowFor adds --allow, which accepts the given reasons.
+func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason) {
 	var names []string
-	for _, r := range condition.Allowable() {
+	for _, r := range reasons {
 		names = append(names, string(r))
 	}
 	valid := strings.Join(names, ", ")
@@ -28,8 +35,6 @@ func (f *clusterFlags) addAllow(c *cobra.Command) {
 		return nil
 	})
 	_ = c.RegisterFlagCompletionFunc("allow", offer(true, fixedChoices(names...))) // the flag exists
-	c.Flags().BoolVar(&f.allow.All, "force", false,
-		"like --allow with every reason, including the removal of most hosts; prefer --allow")
 }
 
 // allowFlags returns the flags that apply needs for a plan, each after a space.
