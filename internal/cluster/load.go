@@ -173,8 +173,8 @@ func (l *loader) userFiles() {
 func (l *loader) publicFiles() {
 	c := l.c
 	c.AuditPolicy = l.publicFile("audit.policy", c.Audit.Policy, readAuditPolicy)
-	c.Corefile = l.publicFile("addons.coreDNS.corefile", c.Addons.CoreDNS.Corefile, readIfNamed)
-	c.CalicoManifest = l.publicFile("network.calico.manifest", c.Network.Calico.Manifest, readIfNamed)
+	c.Corefile = l.publicFile("addons.coreDNS.corefile", c.Addons.CoreDNS.Corefile, readNonEmpty)
+	c.CalicoManifest = l.publicFile("network.calico.manifest", c.Network.Calico.Manifest, readNonEmpty)
 	var err error
 	c.PackageKeys, err = readPackageKeys(l.dir, c.HostPreparation.PackageManagers)
 	l.errs = append(l.errs, err)
@@ -230,11 +230,8 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	return content, nil
 }
 
-// readIfNamed reads a file, which must not be empty. It returns nil if name is empty.
-func readIfNamed(dir, name string) ([]byte, error) {
-	if name == "" {
-		return nil, nil
-	}
+// readNonEmpty reads a file, which must not be empty.
+func readNonEmpty(dir, name string) ([]byte, error) {
 	content, err := readFile(dir, name)
 	if err == nil && len(bytes.TrimSpace(content)) == 0 {
 		err = fmt.Errorf("%s is empty", name)

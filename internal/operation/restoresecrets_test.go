@@ -48,7 +48,8 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 	for _, name := range variables {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, "")
-			c, warnings, err := cluster.Selection{Optional: cluster.AllInputs}.Load(t.Context(), in.Cluster.Cluster, ".")
+			optional := cluster.Selection{Optional: cluster.AllInputs}
+			c, warnings, err := optional.Load(t.Context(), in.Cluster.Cluster, ".")
 			if err != nil || len(warnings) != 1 {
 				t.Fatalf("got the warnings %v and the error %v; want one warning", warnings, err)
 			}
