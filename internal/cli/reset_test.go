@@ -61,7 +61,7 @@ func TestOneForeignHostDoesNotBlockRepairs(t *testing.T) {
 	c.route("c0", other)
 	const skipped, refused = "c0 is treated as unreachable", "refusing to change another cluster"
 	// The hosts run no Kubernetes, so each command fails later.
-	for _, line := range []string{"kubeconfig", "backup now", "etcd recover --from c1 --yes --cluster prod"} {
+	for _, line := range []string{"kubeconfig", "backup test newest", "etcd recover --from c1 --yes --cluster prod"} {
 		out, _ := c.run(line)
 		if !strings.Contains(out, "Warning: "+skipped) || strings.Contains(out, refused) ||
 			strings.Contains(out, "different clusters") {
