@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -22,7 +23,7 @@ func (c Context) BundleFrom(s *bundle.Set, h v1alpha1.Host) *bundle.Bundle {
 func (c Context) CheckBundles(h v1alpha1.Host, sets ...*bundle.Set) (list []plan.Finding) {
 	for _, s := range sets {
 		if _, why := c.lookUp(s, h); why != nil {
-			f := plan.Finding{Kind: plan.KindBundle, Host: h.Name, Blocks: true, Message: why.Reason,
+			f := plan.Finding{Reason: condition.NoBundle, Host: h.Name, Blocks: true, Message: why.Reason,
 				Remedy: why.Remedy}
 			if !slices.Contains(list, f) {
 				list = append(list, f)

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -92,7 +93,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
 	r.Findings = slices.Concat(renamed, r.Findings, undone)
 	for _, f := range r.Findings {
-		if f.Kind == plan.KindRotation {
+		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())
 		}
 	}

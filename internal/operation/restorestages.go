@@ -129,7 +129,7 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 			whole.Findings[i] = f.Override()
 		}
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.
-		if f.Kind == plan.KindBundle && !slices.ContainsFunc(v.Cluster.CoreHosts(),
+		if f.Reason == condition.NoBundle && !slices.ContainsFunc(v.Cluster.CoreHosts(),
 			func(h v1alpha1.Host) bool { return h.Name == f.Host }) {
 			whole.Findings[i].Blocks, whole.Findings[i].Careful = false, true
 		}

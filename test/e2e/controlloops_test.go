@@ -138,12 +138,12 @@ func (o operator) quotaIsNoOutage(t *testing.T) {
 
 func (o operator) webhookRejectsPods(t *testing.T) {
 	o.createDeadHook(t, "", "pods", "CREATE")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, plan.KindAdmission, "kube-system", deadHookName))
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "admission", "kube-system", deadHookName))
 }
 
 func (o operator) deleteSystemAccount(t *testing.T) {
 	o.kube(t, "-n kube-system delete serviceaccount coredns")
-	f := o.awaitStatusFinding(t, plan.SeverityError, plan.KindAdmission, `serviceaccount "coredns" not found`)
+	f := o.awaitStatusFinding(t, plan.SeverityError, "admission", `serviceaccount "coredns" not found`)
 	o.runAdvisedCommand(t, f)
 	// The running Pods hold tokens of the deleted ServiceAccount.
 	o.kube(t, "-n kube-system delete pod --selector=k8s-app=kube-dns --timeout=60s")
@@ -152,7 +152,7 @@ func (o operator) deleteSystemAccount(t *testing.T) {
 
 func (o operator) cordonOnlyWorker(t *testing.T) {
 	o.must(t, "node", "cordon", "m2")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, plan.KindScheduling, "m2 is cordoned"))
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "scheduling", "m2 is cordoned"))
 }
 
 func (o operator) deadAPIHoldsNamespace(t *testing.T) {
@@ -170,15 +170,15 @@ spec:
   service: {namespace: default, name: gone}
 EOF
 `)
-	o.awaitStatusFinding(t, plan.SeverityWarning, plan.KindAPIService, "v1.dead.example.com", "ServiceNotFound")
+	o.awaitStatusFinding(t, plan.SeverityWarning, "api-service", "v1.dead.example.com", "ServiceNotFound")
 	o.kube(t, "delete namespace doomed --wait=false")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityWarning, plan.KindTerminating, "doomed",
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityWarning, "terminating", "doomed",
 		"NamespaceDeletionDiscoveryFailure", "dead.example.com/v1"))
 }
 
 func (o operator) webhookRejectsLeases(t *testing.T) {
 	o.createDeadHook(t, "coordination.k8s.io", "leases", "CREATE, UPDATE")
-	f := o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease,
+	f := o.awaitStatusFinding(t, plan.SeverityError, "leader-lease",
 		"kube-system/kube-controller-manager is stale", deadHookName)
 	o.doctorNames(t, "a webhook blocks requests", deadHookName)
 	o.runAdvisedCommand(t, f)
@@ -189,7 +189,7 @@ func (o operator) webhookRejectsLeases(t *testing.T) {
 
 func (o operator) removeScheduler(t *testing.T) {
 	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-scheduler.yaml")
-	f := o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease, "kube-scheduler has no leader")
+	f := o.awaitStatusFinding(t, plan.SeverityError, "leader-lease", "kube-scheduler has no leader")
 	mentions(t, f.Remedy, "Fix the problems reported for kube-scheduler")
 	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "", "kube-scheduler: its manifest is missing"))
 }
@@ -197,7 +197,7 @@ func (o operator) removeScheduler(t *testing.T) {
 // losePodWithoutController checks that status does not trust a Deployment's counts, which no controller updates.
 func (o operator) losePodWithoutController(t *testing.T) {
 	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-controller-manager.yaml")
-	o.awaitStatusFinding(t, plan.SeverityError, plan.KindLeaderLease, "kube-controller-manager has no leader")
+	o.awaitStatusFinding(t, plan.SeverityError, "leader-lease", "kube-controller-manager has no leader")
 	o.kube(t, "-n kube-system delete pod --selector=k8s-app=metrics-server --timeout=60s")
 	mentions(t, o.kube(t, "-n kube-system get deployment metrics-server"), " 1/1 ")
 	o.awaitStatusFinding(t, plan.SeverityError, "", "metrics-server: 0 of 1 Pods are available")

@@ -52,7 +52,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 	o.on(t, node, "nft add table inet site && "+
 		"nft 'add chain inet site forward { type filter hook forward priority 10; }' && "+
 		`nft 'add rule inet site forward ip saddr 10.244.0.0/16 oifname "flannel.1" drop'`)
-	said(o.podNetwork(t), plan.KindPodFirewall)
+	said(o.podNetwork(t), "pod-firewall")
 	d := o.diagnosed(t, map[string]string{"a firewall keeps Pods from other nodes": node})
 	if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
 		return len(c.Explains) > 0 && strings.Contains(c.Evidence[0].Text, "table inet site, chain forward: ")
@@ -76,7 +76,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 	o.kube(t, "-n kube-system wait pod --for=delete --selector=k8s-app=kube-proxy --timeout=60s")
 	o.on(t, node, "nft list tables | grep kube-proxy | "+
 		"while read -r _ family name; do nft delete table $family $name; done")
-	said(o.podNetwork(t), plan.KindServices)
+	said(o.podNetwork(t), "services")
 	o.diagnosed(t, map[string]string{"Services do not work on some nodes": node})
 
 	// apply reverts the manual change, and returns once Services work again.

@@ -4,7 +4,7 @@ import "slices"
 
 // Reasons for refusing a plan.
 const (
-	BackupFailed  Reason = "BackupFailed"  // the backup before a removal failed
+	BackupFailed  Reason = "BackupFailed"  // a backup or its restore test failed
 	ClusterRename Reason = "ClusterRename" // the hosts belong to a cluster of another name
 	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
 	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries

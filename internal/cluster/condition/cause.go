@@ -27,10 +27,11 @@ var causes = []struct {
 	{NotSupported, regexp.MustCompile(`operation not supported|unknown filesystem`)},
 	{LookupFailed, regexp.MustCompile(`lookup \S+.*(?:server misbehaving|i/o timeout|connection refused)`)},
 	{HandshakeTimeout, regexp.MustCompile(`TLS handshake timeout`)},
-	{EtcdTimeout, regexp.MustCompile(`etcdserver: (?:request timed out|leader changed|no leader)`)},
+	{EtcdTimeout, regexp.MustCompile(`request timed out|etcdserver: (?:leader changed|no leader)`)},
 	{ImagePullFailed, regexp.MustCompile(`ErrImagePull|ImagePullBackOff|failed to pull`)},
 	{RuntimeDown, regexp.MustCompile(
 		`runtime\.v1\.RuntimeService|container runtime is down|dial unix \S*(?:containerd|crio|cri-dockerd)\.sock`)},
+	{NodeSilent, regexp.MustCompile(`stopped posting node status`)},
 	{DiskPressure, regexp.MustCompile(`\[DiskPressure\]`)},
 	{MemoryPressure, regexp.MustCompile(`\[MemoryPressure\]`)},
 	{HostPortsTaken, regexp.MustCompile(`didn't have free ports`)},

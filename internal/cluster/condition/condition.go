@@ -12,7 +12,7 @@ import (
 type Condition struct {
 	// Reason states what Kubewright observed.
 	Reason Reason `json:"reason,omitempty"`
-	// Cause classifies the error that the message quotes from another program. It is empty for an unknown error.
+	// Cause states what led to the fault, if that is known. It usually classifies an error that the message quotes.
 	Cause Reason `json:"cause,omitempty"`
 	// Subject names what is faulty: "kubelet.service", "etcd", "Deployment kube-system/coredns".
 	Subject string `json:"subject,omitempty"`

@@ -16,13 +16,19 @@ const (
 
 // Services and static Pods.
 const (
-	Inactive     Reason = "Inactive"     // a systemd unit is stopped or disabled
-	Suspended    Reason = "Suspended"    // a process is stopped by SIGSTOP or a frozen cgroup
-	WrongFlag    Reason = "WrongFlag"    // a service rejects a flag; the peers are the flag and the file that sets it
-	NotStarted   Reason = "NotStarted"   // the kubelet has not started a static Pod with its current manifest
-	NoContainers Reason = "NoContainers" // a static Pod has no container, usually for lack of an image
-	RuntimeDown  Reason = "RuntimeDown"  // the container runtime does not work
-	CorruptStore Reason = "CorruptStore" // the container runtime cannot use its store
+	Inactive            Reason = "Inactive"            // a systemd unit is stopped or disabled
+	Suspended           Reason = "Suspended"           // a process is stopped by SIGSTOP or a frozen cgroup
+	WrongFlag           Reason = "WrongFlag"           // a service rejects a flag that a file on the host sets
+	NotStarted          Reason = "NotStarted"          // the kubelet has not started a Pod's current manifest
+	NoContainers        Reason = "NoContainers"        // a static Pod has no container, usually for lack of an image
+	RuntimeDown         Reason = "RuntimeDown"         // the container runtime does not work
+	CorruptStore        Reason = "CorruptStore"        // the container runtime cannot use its store
+	CorruptImage        Reason = "CorruptImage"        // the unpacked files of an image are damaged
+	CorruptKubeletState Reason = "CorruptKubeletState" // the kubelet's state files are damaged
+	ImageMissing        Reason = "ImageMissing"        // an image of the bundle is missing or incomplete
+	DuplicateManifest   Reason = "DuplicateManifest"   // one of the cluster's static Pods has a second manifest
+	StrayManifest       Reason = "StrayManifest"       // the static Pod directory has a stray file
+	AuditLogLost        Reason = "AuditLogLost"        // an API server no longer writes its audit log
 )
 
 // Pods and workloads.
@@ -36,29 +42,123 @@ const (
 	PodsRejected      Reason = "PodsRejected"      // admission control rejects new Pods
 	PodCreationFailed Reason = "PodCreationFailed" // a controller's last attempt to create a Pod failed
 	NoExternalAddress Reason = "NoExternalAddress" // a LoadBalancer Service has no address
+	NotApplied        Reason = "NotApplied"        // a manifest or a chart is not applied yet
+	ApplyFailed       Reason = "ApplyFailed"       // the last apply of a manifest or a chart failed
+	NotProcessed      Reason = "NotProcessed"      // the scheduler or a controller leaves an object unprocessed
+	NoSchedulableNode Reason = "NoSchedulableNode" // cordons and taints leave no node for new Pods
+	PodStartFailed    Reason = "PodStartFailed"    // a node cannot create a Pod's sandbox or containers
+	NodeLacksImage    Reason = "NodeLacksImage"    // one node cannot pull or unpack an image
+	NamespaceStuck    Reason = "NamespaceStuck"    // a namespace is stuck in Terminating
 )
 
 // Admission control.
 const (
-	Denied            Reason = "Denied"            // a working webhook or policy denies a particular object
-	OverQuota         Reason = "OverQuota"         // a ResourceQuota has no room for an object
-	WebhookFailed     Reason = "WebhookFailed"     // the API server cannot call a webhook
-	PolicyBroken      Reason = "PolicyBroken"      // an admission policy cannot be evaluated for any object
-	DependencyMissing Reason = "DependencyMissing" // a Pod's ServiceAccount or PriorityClass does not exist
+	Denied             Reason = "Denied"             // a working webhook or policy denies a particular object
+	OverQuota          Reason = "OverQuota"          // a ResourceQuota has no room for an object
+	WebhookFailed      Reason = "WebhookFailed"      // the API server cannot call a webhook
+	PolicyBroken       Reason = "PolicyBroken"       // an admission policy cannot be evaluated for any object
+	DependencyMissing  Reason = "DependencyMissing"  // a Pod's ServiceAccount or PriorityClass does not exist
+	WebhookUnavailable Reason = "WebhookUnavailable" // the Service of a webhook has no ready endpoint
+	BlockedByWebhook   Reason = "BlockedByWebhook"   // a webhook blocks requests; the peers are the webhooks
 )
 
 // Nodes.
 const (
-	NodeUnregistered Reason = "NodeUnregistered" // the kubelet has not registered its node
-	DiskPressure     Reason = "DiskPressure"     // a node has too little disk space or too few inodes
-	MemoryPressure   Reason = "MemoryPressure"   // a node has too little memory
+	NodeUnregistered  Reason = "NodeUnregistered"  // the kubelet has not registered its node
+	DiskPressure      Reason = "DiskPressure"      // a node has too little disk space or too few inodes
+	MemoryPressure    Reason = "MemoryPressure"    // a node has too little memory
+	PIDPressure       Reason = "PIDPressure"       // a node has too few process IDs
+	NodeSilent        Reason = "NodeSilent"        // a kubelet has stopped reporting
+	NodeCordoned      Reason = "NodeCordoned"      // a node is cordoned
+	NodeUninitialized Reason = "NodeUninitialized" // the cloud controller manager has not initialized a node
+	NodeUnlisted      Reason = "NodeUnlisted"      // the cluster file has no host with the node's name
+	NotInstalled      Reason = "NotInstalled"      // the user has yet to install a network plugin or cloud controller
+	RebootUnfinished  Reason = "RebootUnfinished"  // a rolling reboot has not finished
+	TooFewWorkers     Reason = "TooFewWorkers"     // Pods are pending for lack of CPU or memory
+	WorkerIdle        Reason = "WorkerIdle"        // the cluster could do without a worker
 )
 
 // The network.
 const (
-	AddressDeleted      Reason = "AddressDeleted"      // an address that Kubewright added to a host was deleted
-	RulesFlushed        Reason = "RulesFlushed"        // Kubewright's nftables rules were flushed
-	ServicesUnreachable Reason = "ServicesUnreachable" // Services do not work on a node
+	AddressDeleted       Reason = "AddressDeleted"       // an address that Kubewright added to a host was deleted
+	RulesFlushed         Reason = "RulesFlushed"         // Kubewright's nftables rules were flushed
+	ServicesUnreachable  Reason = "ServicesUnreachable"  // Services do not work on a node
+	PodsUnreachable      Reason = "PodsUnreachable"      // the Pods on the peer node do not respond
+	ClusterIPUnreachable Reason = "ClusterIPUnreachable" // Pods do not reach the Service of the API or of DNS
+	DNSCacheDown         Reason = "DNSCacheDown"         // a node's DNS cache does not respond to Pods
+	ClusterDNSDown       Reason = "ClusterDNSDown"       // the cluster DNS does not respond to Pods
+	NoPodRoute           Reason = "NoPodRoute"           // there is no route to the Pods on another node
+	FlannelRoutesMissing Reason = "FlannelRoutesMissing" // flannel's direct routes were removed
+	PacketsLost          Reason = "PacketsLost"          // packets from Pods do not arrive
+	PacketsRejected      Reason = "PacketsRejected"      // a firewall rejects packets to Pods
+	FirewallRule         Reason = "FirewallRule"         // a firewall rule or policy blocks Pod traffic
+	ForwardingOff        Reason = "ForwardingOff"        // IP forwarding is off on a node
+	BridgeBypassed       Reason = "BridgeBypassed"       // bridged traffic bypasses the rules of Services
+	PodsDetached         Reason = "PodsDetached"         // Pods are disconnected from their bridge
+	LeasesLeaked         Reason = "LeasesLeaked"         // sandboxes that do not exist hold Pod addresses
+	LeasesLost           Reason = "LeasesLost"           // running Pods have lost their address leases
+	DuplicatePodAddress  Reason = "DuplicatePodAddress"  // several Pods have the same IP address
+	NetworkOverlap       Reason = "NetworkOverlap"       // a host's network overlaps the Pod or Service CIDR
+	PolicyUnenforced     Reason = "PolicyUnenforced"     // the network plugin ignores NetworkPolicies
+)
+
+// The control plane.
+const (
+	NoCluster          Reason = "NoCluster"          // the hosts have no cluster yet
+	APIUnavailable     Reason = "APIUnavailable"     // no API server is ready
+	APIServiceDown     Reason = "APIServiceDown"     // an aggregated API is not available
+	NoLeader           Reason = "NoLeader"           // no controller manager or no scheduler leads
+	ElectionBlocked    Reason = "ElectionBlocked"    // a leader Lease cannot be acquired
+	NoQuorum           Reason = "NoQuorum"           // an etcd cluster or member has no quorum
+	QuorumUnknown      Reason = "QuorumUnknown"      // too few etcd members could be queried
+	DatabaseNearlyFull Reason = "DatabaseNearlyFull" // the etcd database is close to its quota
+	EtcdAlarm          Reason = "EtcdAlarm"          // etcd has raised an alarm other than NOSPACE
+	StaleEtcdData      Reason = "StaleEtcdData"      // an etcd member has data that the cluster cannot use
+	VIPUnassigned      Reason = "VIPUnassigned"      // no host holds the virtual IP
+	VIPDuplicated      Reason = "VIPDuplicated"      // several hosts hold the virtual IP
+	UpgradeUnfinished  Reason = "UpgradeUnfinished"  // components run or emulate different versions
+	VersionSkew        Reason = "VersionSkew"        // a kubelet is too old or too new for the API servers
+	SlowSyncs          Reason = "SlowSyncs"          // an etcd member has logged slow disk writes
+)
+
+// Certificates and backups.
+const (
+	CertificateExpiring Reason = "CertificateExpiring" // a certificate expires soon
+	CSRPending          Reason = "CSRPending"          // a kubelet's certificate signing request is not approved
+	RotationWaiting     Reason = "RotationWaiting"     // a key rotation is waiting for the user
+	BackupOverdue       Reason = "BackupOverdue"       // a backup or a restore test is overdue
+	BackupStoreFailed   Reason = "BackupStoreFailed"   // a backup store rejects requests
+	EtcdInconsistent    Reason = "EtcdInconsistent"    // a backup found that etcd members have different data
+	RestoreUnfinished   Reason = "RestoreUnfinished"   // a restore was interrupted
+)
+
+// Hosts.
+const (
+	HostUnreachable  Reason = "HostUnreachable"  // a host cannot be reached over SSH
+	StateUnknown     Reason = "StateUnknown"     // the hosts that know the cluster's state are unreachable
+	Undersized       Reason = "Undersized"       // a host has less CPU, memory or disk than recommended
+	DiskNotMounted   Reason = "DiskNotMounted"   // the disk of etcd, the runtime or the kubelet is not mounted
+	StoreNotMounted  Reason = "StoreNotMounted"  // the disk of the backups or the registry is not mounted
+	SlowDisk         Reason = "SlowDisk"         // a disk is too slow for etcd
+	OutOfMemory      Reason = "OutOfMemory"      // the kernel has killed processes for lack of memory
+	KernelStalled    Reason = "KernelStalled"    // the kernel reports hung tasks or stalled CPUs
+	KernelDrifted    Reason = "KernelDrifted"    // a kernel module or parameter is not in its desired state
+	KernelOverridden Reason = "KernelOverridden" // a file undoes a kernel parameter or disables a module
+	Drifted          Reason = "Drifted"          // a resource differs from the cluster file
+	NoTimeSync       Reason = "NoTimeSync"       // a clock is right, but not synchronized
+	NoNameServers    Reason = "NoNameServers"    // a host has no name server
+	DuplicateAddress Reason = "DuplicateAddress" // another machine uses a host's address or the virtual IP
+	NoHostRoute      Reason = "NoHostRoute"      // there is no route to another host
+	MTUMismatch      Reason = "MTUMismatch"      // the path MTU is smaller than the configured MTU
+	PingUnanswered   Reason = "PingUnanswered"   // the path MTU is unknown, because pings get no reply
+	NoBundle         Reason = "NoBundle"         // the store has no usable bundle for a host's platform
+)
+
+// Other findings of a plan.
+const (
+	Blocked  Reason = "Blocked"  // a change is refused or impossible
+	Risky    Reason = "Risky"    // a change may cause a loss or an outage
+	Advisory Reason = "Advisory" // a remark that does not stop the plan
 )
 
 // Errors of other programs.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -41,7 +42,7 @@ func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []
 func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.Step {
 	lacking := map[string]bool{}
 	for _, f := range findings {
-		if f.Kind == plan.KindBundle {
+		if f.Reason == condition.NoBundle {
 			lacking[f.Host] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -26,7 +27,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	warn := func(message, remedy string) []plan.Finding {
-		return []plan.Finding{{Careful: true, Kind: plan.KindFull, Remedy: remedy,
+		return []plan.Finding{{Careful: true, Reason: condition.DatabaseFull, Remedy: remedy,
 			Message: in.Etcd.Name + " is full and rejects writes (alarm NOSPACE)" + message}}
 	}
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {

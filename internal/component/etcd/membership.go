@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -56,7 +57,8 @@ func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
 	}
 	m := Members(in)
 	if c.Restore != nil && !e.Events() { // a restore replaces the data of every member, stale or not
-		m.Problems = slices.DeleteFunc(m.Problems, func(f plan.Finding) bool { return f.Kind == plan.KindStaleData })
+		m.Problems = slices.DeleteFunc(m.Problems,
+			func(f plan.Finding) bool { return f.Reason == condition.StaleEtcdData })
 	}
 	return m
 }

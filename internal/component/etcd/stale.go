@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -28,7 +29,7 @@ func (s StaleMember) Replaceable() bool { return s.Obstacle == "" }
 
 // Finding returns the error that status shows, which also blocks the host in a plan.
 func (s StaleMember) Finding() plan.Finding {
-	f := plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Blocks: true,
+	f := plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Blocks: true,
 		Message: "the etcd data is stale: " + s.Evidence,
 		Remedy:  "\"kubewright apply\" sets the data aside and replaces the member"}
 	if !s.Replaceable() {
@@ -39,22 +40,18 @@ func (s StaleMember) Finding() plan.Finding {
 
 // announcement returns the finding that announces the replacement in a plan.
 func (s StaleMember) announcement(e cluster.EtcdCluster) plan.Finding {
-	return plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Careful: true,
+	return plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Careful: true,
 		Message: fmt.Sprintf(
 			"the etcd data is stale: %s; %s/member will be set aside, and the host will join as a new member",
 			s.Evidence, e.DataDir)}
 }
 
-// StaleFindings returns an error for each host with stale data, and the hosts among them that apply does not repair.
-func StaleFindings(c *cluster.Cluster, e cluster.EtcdCluster,
-	hosts map[string]facts.Host) (findings []plan.Finding, stuck []string) {
+// StaleFindings returns an error for each host with stale data.
+func StaleFindings(c *cluster.Cluster, e cluster.EtcdCluster, hosts map[string]facts.Host) (findings []plan.Finding) {
 	for _, s := range staleMembers(MembershipInput{Cluster: c, Etcd: e, Hosts: hosts}) {
 		findings = append(findings, s.Finding())
-		if !s.Replaceable() {
-			stuck = append(stuck, s.Host)
-		}
 	}
-	return withClusterPrefix(e, findings), stuck
+	return withClusterPrefix(e, findings)
 }
 
 // staleMembers returns the hosts with stale data, in the order of the cluster file. A member that is only down, slow or
@@ -212,7 +209,7 @@ func splitBrain(in MembershipInput) []plan.Finding {
 			if !x.Quorum || !y.Quorum || len(x.Members) == 0 || lists(x.Members, y.ID) && !differentClusters(x, y) {
 				continue
 			}
-			return []plan.Finding{{Kind: plan.KindStaleData, Blocks: true,
+			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,
 				Message: fmt.Sprintf("split brain: there are two etcd clusters, each with quorum: %s is in one of "+
 					"size %d, and %s is in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),
 				Remedy: "Both may have accepted writes, so decide which to keep. Then " +

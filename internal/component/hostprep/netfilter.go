@@ -36,7 +36,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	}
 	var list []plan.Finding
 	for _, m := range f.MissingModules {
-		finding := plan.Finding{Kind: plan.KindKernel, Remedy: "Install the modules for the running kernel"}
+		finding := plan.Finding{Reason: condition.NotSupported, Remedy: "Install the modules for the running kernel"}
 		if f.Packages == "dnf" {
 			finding.Remedy = "Run \"" + kernel.InstallExtraModules + "\""
 		}

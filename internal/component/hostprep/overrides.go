@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -28,7 +29,7 @@ func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding
 	}
 	list = append(list, disabledModules(c, h, f)...)
 	for i := range list {
-		list[i].Kind, list[i].Host = plan.KindOverride, h.Name
+		list[i].Reason, list[i].Host = condition.KernelOverridden, h.Name
 	}
 	return list
 }
@@ -47,7 +48,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 	if i < 0 {
 		return finding, false
 	}
-	finding = plan.Finding{Severity: plan.SeverityError, Kind: plan.KindForwarding, Host: h.Name,
+	finding = plan.Finding{Severity: plan.SeverityError, Reason: condition.ForwardingOff, Host: h.Name,
 		Message: "IP forwarding is off (" + all[i].name + " = 0), so Pods on this node are cut off from other nodes",
 		Remedy:  "Run \"kubewright apply\" to turn it on"}
 	if lines := all[i].overrides(c, f); len(lines) > 0 {

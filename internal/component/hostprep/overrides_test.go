@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -64,7 +64,7 @@ func TestOverrides(t *testing.T) {
 				Bundle: bundle.NewSet(testBundle()), All: others()})
 			var got []string
 			for _, p := range problems {
-				if p.Kind == plan.KindOverride && p.Host == "w1" && !p.Blocks && p.Remedy != "" {
+				if p.Reason == condition.KernelOverridden && p.Host == "w1" && !p.Blocks && p.Remedy != "" {
 					got = append(got, p.Message)
 				}
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
@@ -105,7 +106,7 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	list := words.Join(names, most)
-	w.all = append(w.all, plan.Finding{Kind: plan.KindRotation, Remedy: remedy,
+	w.all = append(w.all, plan.Finding{Reason: condition.RotationWaiting, Remedy: remedy,
 		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
@@ -21,7 +22,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return nil
 	}
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Careful: true,
 			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
 	}
 	own := r.wanted.Keys[m.Name]
@@ -49,7 +50,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 // the plan, because earlier releases applied the rest of such a cluster file.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Careful: true,
 			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
 	}
 	provider, resources := r.encryption()

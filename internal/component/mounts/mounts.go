@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -108,7 +109,7 @@ func bootstrapBlockers(in component.Context) []plan.Finding {
 	if len(missing) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Kind: plan.KindMount, Remedy: "Mount the disk first",
+	return []plan.Finding{{Blocks: true, Reason: condition.DiskNotMounted, Remedy: "Mount the disk first",
 		Message: "cannot bootstrap etcd: the unmounted disk of " + missing[0].Host + " may hold an existing cluster"}}
 }
 
@@ -120,7 +121,11 @@ func findings(host string, all facts.Mounts, dirs []directory) []plan.Finding {
 		for _, m := range all.Missing(d.path) {
 			if !named[m.Point] {
 				named[m.Point] = true
-				list = append(list, plan.Finding{Host: host, Blocks: true, Kind: plan.KindMount,
+				reason := condition.DiskNotMounted
+				if d.ownStep {
+					reason = condition.StoreNotMounted
+				}
+				list = append(list, plan.Finding{Host: host, Blocks: true, Reason: reason, Subject: m.Point,
 					Message: mount.Problem(m, d.data+" ("+d.path+")"), Remedy: mount.Remedy(m)})
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -52,7 +53,7 @@ func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 	if len(from) == 0 {
 		return nil
 	}
-	return []plan.Finding{{
+	return []plan.Finding{{Reason: condition.APIUnavailable,
 		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
 			c.PublicAddress(), strings.Join(from, ", "), strings.TrimPrefix(why, c.PublicAddress()+": ")),
 		Careful: true, // nodes that use the endpoint cannot reach the API

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
@@ -43,7 +44,7 @@ func standaloneWarning(c component.Context) []plan.Finding {
 func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.CoreHosts() {
 		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
-			return []plan.Finding{{Blocks: true,
+			return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
 				Message: fmt.Sprintf("the restore from backup %s was interrupted", r.Backup),
 				Remedy:  "Run \"kubewright restore\" with that backup again; it resumes where it stopped"}}
 		}
@@ -57,7 +58,7 @@ func InterruptedRecovery(c *cluster.Cluster, hosts map[string]facts.Host) []plan
 	for _, etcd := range c.EtcdClusters() {
 		for _, h := range etcd.Hosts {
 			if e := hosts[h.Name].Kubernetes.EtcdOf(etcd.Name); e.Forced && e.Quorum && len(e.Members) == 1 {
-				return []plan.Finding{{Blocks: true,
+				return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
 					Message: fmt.Sprintf("the recovery of %s was interrupted: its member on %s still runs with "+
 						"--force-new-cluster", etcd.Name, h.Name),
 					Remedy: "Run the same \"kubewright etcd recover\" command again; it resumes where it stopped"}}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -26,7 +27,7 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		fits := mtu - network.PodOverhead(c)
 		if most = max(most, fits); least == 0 || fits < least {
 			name, _, _ := hosts[h.Name].InterfaceOf(a)
-			least, smallest = fits, plan.Finding{Host: h.Name,
+			least, smallest = fits, plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
 				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, mtu),
 				Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
 		}

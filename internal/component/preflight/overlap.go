@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -24,6 +25,13 @@ const (
 type clusterRange struct {
 	netip.Prefix
 	pods bool
+}
+
+// overlap is an address, a route or a name server of a host that overlaps a clusterRange.
+type overlap struct {
+	text string
+	// captures is the network whose traffic the host keeps from the cluster, if any.
+	captures string
 }
 
 // Overlaps warns about the addresses, routes and name servers of hosts that overlap the Pod or Service CIDRs. The
@@ -56,21 +64,26 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	return list
 }
 
-func (r clusterRange) finding(host, relation string, items []string, remedy string) plan.Finding {
+func (r clusterRange) finding(host, relation string, items []overlap, remedy string) plan.Finding {
 	name, field := "Service", "serviceRanges"
 	if r.pods {
 		name, field = "Pod", "podRanges"
 	}
-	return plan.Finding{Kind: plan.KindOverlap, Host: host,
+	var texts []string
+	var c condition.Condition
+	for _, o := range items {
+		texts, c = append(texts, o.text), c.WithPeers(o.captures)
+	}
+	return plan.Finding{Reason: condition.NetworkOverlap, Host: host, Subject: r.String(), Peer: c.Peer,
 		Message: fmt.Sprintf("the %s CIDR %s %s %s", name, r.Prefix, relation,
-			strings.Join(words.Truncate(items, maxOverlaps), ", ")),
+			strings.Join(words.Truncate(texts, maxOverlaps), ", ")),
 		Remedy: remedy + ", or change network." + field + " before you create the cluster"}
 }
 
 // overlappingNetworks describes a host's addresses and routes that overlap r. It lists the routes that lead to a
 // larger network through a gateway separately, because the cluster's more specific routes and rules take precedence.
 func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f facts.Host,
-	nodeAddresses map[string]bool) (inside, covering []string) {
+	nodeAddresses map[string]bool) (inside, covering []overlap) {
 	for _, n := range f.Networks {
 		if !n.Prefix.Overlaps(r.Prefix) {
 			continue
@@ -82,13 +95,14 @@ func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f
 			plugins := c.Network.Plugin == v1alpha1.NoPlugin && !n.Physical && !covers &&
 				!slices.Contains(h.InternalAddresses, n.Prefix.Addr().String())
 			if !plugins && !isDNSCache(c, f, n.Prefix.Addr()) {
-				inside = append(inside, fmt.Sprintf("the address %s of interface %s", n.Prefix, n.Link))
+				inside = append(inside,
+					overlap{fmt.Sprintf("the address %s of interface %s", n.Prefix, n.Link), n.Prefix.String()})
 			}
 		case !c.IsNode(h): // the cluster's routes and rules exist only on nodes
 		case covers && (n.Gateway.IsValid() || n.Link == ""):
-			covering = append(covering, describeRoute(n))
+			covering = append(covering, overlap{text: describeRoute(n)})
 		case covers || !r.leadsToCluster(c.Network, n, nodeAddresses):
-			inside = append(inside, describeRoute(n))
+			inside = append(inside, overlap{describeRoute(n), n.Prefix.String()})
 		}
 	}
 	return inside, covering
@@ -118,12 +132,12 @@ func describeRoute(n facts.Network) string {
 }
 
 // overlappingNameServers describes a host's name servers within r, except the cluster's own.
-func (r clusterRange) overlappingNameServers(c *cluster.Cluster, f facts.Host) []string {
-	var list []string
+func (r clusterRange) overlappingNameServers(c *cluster.Cluster, f facts.Host) []overlap {
+	var list []overlap
 	for _, server := range (facts.DNS{Servers: f.NameServers, Forwarders: f.DNS.Reachable()}).Reachable() {
 		a, _ := netip.ParseAddr(server) // Reachable returns only valid addresses
 		if r.Contains(a) && !isDNSCache(c, f, a) && !slices.Contains(c.ClusterDNS(), a.String()) {
-			list = append(list, "the name server "+server)
+			list = append(list, overlap{text: "the name server " + server})
 		}
 	}
 	return list

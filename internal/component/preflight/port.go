@@ -61,7 +61,7 @@ func PortsInUse(c component.Context) []plan.Finding {
 			}
 		}
 		if len(who) > 0 {
-			list = append(list, plan.Finding{Host: h.Name, Kind: plan.KindPorts, Blocks: true,
+			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: PortsMessage + strings.Join(who, "; "), Remedy: PortsRemedy,
 				Reason: condition.PortInUse,
 				Loss:   "components that need these ports on " + h.Name + " may fail to start"})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -25,6 +26,7 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 	var list []plan.Finding
 	if missing.Plugin {
 		list = append(list, plan.Finding{
+			Reason: condition.NotInstalled,
 			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods " +
 				"stay Pending",
 			Remedy: install + pods + "; Service CIDR " + strings.Join(c.Network.ServiceRanges, ",") +
@@ -33,6 +35,7 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 	}
 	if missing.CloudController {
 		list = append(list, plan.Finding{
+			Reason: condition.NotInstalled,
 			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods " +
 				"stay Pending",
 			Remedy: install + "cluster name " + c.Name + "; " + pods + api,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -58,8 +59,9 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	}
 	const cancel = `"kubewright node reboot --cancel"`
 	if len(named) == 0 {
-		return []plan.Finding{{Message: "a reboot is unfinished, and its hosts have left the cluster file",
-			Remedy: "Run " + cancel}}
+		return []plan.Finding{{Reason: condition.RebootUnfinished,
+			Message: "a reboot is unfinished, and its hosts have left the cluster file",
+			Remedy:  "Run " + cancel}}
 	}
 	arguments := strings.Join(named, " ")
 	if request.Scope == facts.RebootAll || request.Scope == facts.RebootNeeded {
@@ -68,7 +70,8 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	if request.Runs {
 		arguments += " --run COMMAND"
 	}
-	return []plan.Finding{{Message: message + "; nodes that it drained stay cordoned",
+	return []plan.Finding{{Reason: condition.RebootUnfinished,
+		Message: message + "; nodes that it drained stay cordoned",
 		Remedy: fmt.Sprintf(`Unless it is still running, finish it with "kubewright node reboot %s", or run %s`,
 			arguments, cancel)}}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -14,6 +15,7 @@ func Unenforced(n v1alpha1.Network, found kubeapi.PodTargets) []plan.Finding {
 		return nil
 	}
 	return []plan.Finding{{
+		Reason: condition.PolicyUnenforced,
 		Message: fmt.Sprintf("the cluster's NetworkPolicies, such as %s, are not enforced: network.plugin %s allows "+
 			"all traffic", found.Policies[0], n.Plugin),
 		Remedy: "Set network.policy: true in the cluster file and apply, unless you run your own policy controller",

@@ -58,7 +58,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 	if store.Damage == "" {
 		return plan.Finding{}, false
 	}
-	finding := plan.Finding{Severity: plan.SeverityError, Kind: plan.KindCorruptStore, Host: h.Name,
+	finding := plan.Finding{Severity: plan.SeverityError, Reason: condition.CorruptStore, Host: h.Name,
 		Message: corruptStore(f), Remedy: manualRebuild(c, h, f)}
 	const effect = " to set the store aside and reload the bundle's images. All Pods on the host restart"
 	switch {

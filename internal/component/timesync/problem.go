@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -44,42 +45,42 @@ func Problems(in Input) []plan.Finding {
 		}
 		switch {
 		case wrong && follows && len(t.Servers) > 0:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name,
 				Message: skew + "; chrony will correct it"})
 		case wrong && follows && serves(servers, h):
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
 				Message: skew + ", and the host would serve this time to the others",
 				Remedy:  "Correct the host's clock first, or set timeSync.servers"})
 		case wrong && follows && anyServerCorrect(in, servers):
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name,
 				Message: skew + "; chrony will correct it"})
 		case wrong && follows:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
 				Message: skew + ", and no time server in the cluster is known to have the correct time",
 				Remedy:  "Correct the clocks of the cluster's time servers first, or set timeSync.servers"})
 		case wrong && !f.SetClock:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
 				Message: skew + ", and cannot be set from inside the host",
 				Remedy:  "Correct the clock of the machine that runs this host"})
 		case wrong && t.Mode == chrony:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
 				Message: skew + ", and there is no time server for the host",
 				Remedy:  "Set timeSync.servers or timeSync.serverHosts, or correct the host's clock"})
 		case wrong:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
 				Message: skew + ", and timeSync does not manage it",
 				Remedy:  "Correct the host's clock, or set timeSync.servers"})
 		case t.Mode == chrony && !f.SetClock:
-			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because the clock belongs to the machine that runs this host; the " +
 					"time is correct"})
 		case t.Mode == chrony && !follows:
-			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because there is no time server for the host; the time is " +
 					"currently correct",
 				Remedy: "Set timeSync.servers or timeSync.serverHosts"})
 		case t.Mode != chrony && f.SetClock && len(f.Clocks) == 0:
-			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "no time synchronization service is running, and timeSync does not manage the clock; the " +
 					"time is currently correct",
 				Remedy: "Set timeSync.servers, or set timeSync.mode: chrony to use the control plane nodes as " +
@@ -125,7 +126,7 @@ func workstationSkewed(in Input) (bool, plan.Finding) {
 		return false, plan.Finding{}
 	}
 	return true, plan.Finding{
-		Kind: plan.KindClock,
+		Reason: condition.ClockSkew,
 		Message: fmt.Sprintf("clock skew: the clocks of all hosts agree with each other, but are %s this workstation's",
 			offset(first)),
 		Remedy: "Correct the clock of this workstation",

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -184,17 +185,17 @@ func TestClocks(t *testing.T) {
 					of = append(of, p)
 				}
 			}
-			kind := plan.KindClock
+			reason := condition.ClockSkew
 			if c.lacks {
-				kind = "" // the finding is about packages
+				reason = "" // the finding is about packages
 			} else if c.right {
-				kind = plan.KindClockSync
+				reason = condition.NoTimeSync
 			}
 			switch {
 			case c.says == "" && len(of) > 0:
 				t.Errorf("got findings %v; want none", of)
-			case c.says != "" && len(of) == 1 && of[0].Kind != kind:
-				t.Errorf("%q has kind %q; want %q", of[0].Message, of[0].Kind, kind)
+			case c.says != "" && len(of) == 1 && of[0].Reason != reason:
+				t.Errorf("%q has reason %q; want %q", of[0].Message, of[0].Reason, reason)
 			case c.says != "" && (len(of) != 1 || of[0].Blocks != c.blocks || !strings.Contains(of[0].Message, c.says)):
 				t.Errorf("got findings %+v; want one that contains %q, blocking: %t", of, c.says, c.blocks)
 			}

@@ -1,60 +1,9 @@
 package plan
 
-import "github.com/kubewright/kubewright/internal/cluster/condition"
+import (
+	"encoding/json"
 
-// Kind classifies a finding, so that code which diagnoses causes does not have to parse messages.
-type Kind string
-
-// The kinds that code checks for. All other findings have no kind.
-const (
-	KindClock Kind = "clock" // a host's clock is wrong
-	// the host's clock is right, but time synchronization needs attention
-	KindClockSync     Kind = "clock-sync"
-	KindSwap          Kind = "swap"            // swap is on, or will be after a reboot
-	KindKernel        Kind = "kernel"          // a kernel module or parameter is wrong
-	KindPorts         Kind = "ports"           // a port is in use
-	KindNoImage       Kind = "no-image"        // an image is missing or incomplete
-	KindNoNameServers Kind = "no-name-servers" // no name server is configured
-	KindFull          Kind = "full"            // the etcd database has reached its quota
-	KindStaleData     Kind = "stale-data"      // an etcd member has data that the cluster cannot use
-	KindCertificate   Kind = "certificate"     // certificates are expired or invalid
-	KindRotation      Kind = "rotation"        // a key rotation is waiting for the user
-	KindManifest      Kind = "manifest"        // a static Pod has a second manifest
-	KindMount         Kind = "mount"           // a file system that holds state is not mounted
-	KindPodRoute      Kind = "pod-route"       // Pods on two nodes have no route to each other
-	KindPodFirewall   Kind = "pod-firewall"    // traffic from Pods to other nodes is dropped
-	KindServices      Kind = "services"        // Services do not work on a node
-	KindBundle        Kind = "bundle"          // the store has no usable bundle for a host's platform
-	KindClusterDNS    Kind = "cluster-dns"     // the cluster DNS does not answer queries from Pods
-)
-
-// The kinds of findings about whether Kubernetes can admit, schedule and start Pods.
-const (
-	KindLeaderLease Kind = "leader-lease" // no controller manager or no scheduler renews its leader Lease
-	KindAdmission   Kind = "admission"    // the API rejects new Pods
-	KindScheduling  Kind = "scheduling"   // no node accepts Pods, or the scheduler ignores them
-	KindPodSandbox  Kind = "pod-sandbox"  // a node cannot create Pod sandboxes or containers
-	KindPodImage    Kind = "pod-image"    // a node cannot pull or unpack images
-	KindPodAddress  Kind = "pod-address"  // several Pods have the same IP address
-	KindWebhook     Kind = "webhook"      // the Service of an admission or conversion webhook has no ready endpoint
-	KindAPIService  Kind = "api-service"  // an aggregated API is not available
-	KindTerminating Kind = "terminating"  // a namespace is stuck in Terminating
-	KindNotChecked  Kind = "not-checked"  // a health check could not run
-)
-
-// The kinds of findings about a host's own configuration.
-const (
-	KindOverlap    Kind = "overlap"    // an address, a route or a name server overlaps the Pod or Service CIDRs
-	KindOverride   Kind = "override"   // a line in a file undoes a kernel parameter or disables a module
-	KindForwarding Kind = "forwarding" // IP forwarding is off on a node
-)
-
-// The kinds of findings about the state that a node keeps on disk.
-const (
-	KindCorruptStore Kind = "corrupt-store" // the container runtime cannot use its store
-	KindCorruptImage Kind = "corrupt-image" // the unpacked files of an image are damaged
-	KindKubeletState Kind = "kubelet-state" // the kubelet's state files are damaged
-	KindAddressLease Kind = "address-lease" // leases of Pod addresses are leaked or lost
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // Severity ranks a finding.
@@ -70,12 +19,17 @@ const (
 // "check" adds the measured value. In a plan, it also states the effect on the planned change.
 type Finding struct {
 	Severity Severity `json:"severity,omitempty"` // set by Finding.Judged for a plan's findings
-	Kind     Kind     `json:"kind,omitempty"`     // the finding's class; empty for most findings
+	Kind     Kind     `json:"kind,omitempty"`     // derived from Reason
 	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
-	Message  string   `json:"message,omitempty"`
-	Remedy   string   `json:"remedy,omitempty"`
-	// Reason classifies the finding. With a Loss, it is one of condition.Allowable.
-	Reason condition.Reason `json:"reason,omitempty"`
+
+	// These fields are those of condition.Condition. With a Loss, the reason is one of condition.Allowable.
+	Reason  condition.Reason `json:"reason,omitempty"`
+	Cause   condition.Reason `json:"cause,omitempty"`
+	Subject string           `json:"subject,omitempty"`
+	Peer    string           `json:"peer,omitempty"`
+	Message string           `json:"message,omitempty"`
+
+	Remedy string `json:"remedy,omitempty"`
 	// Application names the user's manifest or chart that the finding concerns, if any. Such a finding blocks only the
 	// steps of that entry.
 	Application string `json:"application,omitempty"`
@@ -91,10 +45,52 @@ type Finding struct {
 	Loss string `json:"loss,omitempty"`
 }
 
+// Findings lists the findings of a plan.
+type Findings []Finding
+
+// MarshalJSON gives every finding its reason and kind.
+func (list Findings) MarshalJSON() ([]byte, error) {
+	classified := make([]Finding, len(list))
+	for i, f := range list {
+		classified[i] = f.classified()
+	}
+	return json.Marshal(classified)
+}
+
+// NewFinding returns the finding that reports a condition.
+func NewFinding(severity Severity, host string, c condition.Condition, remedy string) Finding {
+	return Finding{Severity: severity, Kind: KindOf(c.Reason), Host: host, Reason: c.Reason, Cause: c.Cause,
+		Subject: c.Subject, Peer: c.Peer, Message: c.Message, Remedy: remedy}
+}
+
+// Condition returns the condition that the finding reports.
+func (f Finding) Condition() condition.Condition {
+	return condition.Condition{Reason: f.Reason, Cause: f.Cause, Subject: f.Subject, Peer: f.Peer, Message: f.Message}
+}
+
+// Is reports whether the finding's reason or cause is one of the given reasons.
+func (f Finding) Is(reasons ...condition.Reason) bool { return f.Condition().Is(reasons...) }
+
+// classified returns the finding with its kind, and with a general reason if it has no specific one.
+func (f Finding) classified() Finding {
+	switch {
+	case f.Reason != "":
+		f.Kind = KindOf(f.Reason)
+	case f.Blocks:
+		f.Reason = condition.Blocked
+	case f.Careful:
+		f.Reason = condition.Risky
+	default:
+		f.Reason = condition.Advisory
+	}
+	return f
+}
+
 // Judged converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a warning if
 // it has a remedy.
 func (f Finding) Judged() Finding {
-	switch {
+	switch f = f.classified(); {
+	case f.Severity != "":
 	case f.Blocks:
 		f.Severity = SeverityError
 	case f.Remedy != "":

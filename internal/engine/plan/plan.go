@@ -81,7 +81,7 @@ type Plan struct {
 	// applications come last.
 	Steps []StepChange `json:"steps"`
 	// Problems holds the findings made while planning.
-	Problems []Finding `json:"problems,omitempty"`
+	Problems Findings `json:"problems,omitempty"`
 	// Missing holds the reason for each host that could not be observed.
 	Missing map[string]string `json:"missing,omitempty"`
 	// Hosts lists all hosts that the plan covers.

@@ -18,7 +18,7 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		Unexplained: append([]plan.Finding{}, s.Findings...), Status: s, Checks: v.checks(), Drift: v.drift(),
 		Plan: v.plan, Unknown: []Check{}, Kernel: map[string][]kernel.Complaint{},
 	}
-	w := witnesses{slowSyncs: map[string][]string{}, dropRules: map[string][]string{}}
+	var measured []plan.Finding
 	for _, h := range v.cluster.Hosts {
 		if _, answered := v.hosts[h.Name]; !answered {
 			continue
@@ -33,10 +33,11 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		if why := v.found[h.Name].Failed[firewall.DropRulesReport{}.ID().String()]; why != "" {
 			d.addUnknown(h.Name, "firewall rules", why)
 		}
-		w.slowSyncs[h.Name], w.dropRules[h.Name] = v.slowSyncs(h), v.dropRules(h)
+		measured = append(append(measured, v.slowSyncs(h)...), v.dropRules(h)...)
 	}
-	for _, r := range v.rules(w, s) {
-		d.apply(r)
+	measured = append(measured, d.measuredFaults()...)
+	for _, r := range v.rules(measured, s.Findings) {
+		d.apply(r, measured)
 	}
 	for _, c := range d.Checks.Checks {
 		if c.Outcome == NotChecked || c.Name == checkPlan && c.Outcome == Fail {
@@ -55,8 +56,12 @@ func (d *Diagnosis) addUnknown(host, name, why string) {
 // apply adds a rule's cause to the diagnosis, and removes the findings that it accounts for from d.Unexplained.
 // Evidence belongs to a cause if it is an error of the status, or if it is linked to a finding. The remaining evidence
 // becomes an observation.
-func (d *Diagnosis) apply(r rule) {
-	evidence := r.evidence(d)
+func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
+	findings := d.Unexplained
+	if r.chained {
+		findings = d.Status.Findings
+	}
+	evidence := r.evidence(measured, findings)
 	if len(evidence) == 0 {
 		return
 	}
@@ -87,19 +92,19 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 	reported map[plan.Finding]bool) {
 	linked, reported = make([]bool, len(evidence)), map[plan.Finding]bool{}
 	var all []int
-	onHost := map[string][]int{} // avoids comparing every pair in a large cluster
+	byHost := map[string][]int{} // avoids comparing every pair in a large cluster
 	for i, e := range evidence {
-		all, onHost[e.Host] = append(all, i), append(onHost[e.Host], i)
+		all, byHost[e.Host] = append(all, i), append(byHost[e.Host], i)
 	}
 	for _, f := range findings {
 		candidates := all
 		if f.Host != "" && !isPodTraffic(f) {
-			candidates = slices.Concat(onHost[f.Host], onHost[""])
+			candidates = slices.Concat(byHost[f.Host], byHost[""])
 		}
 		repeats, explains := false, false
 		for _, i := range candidates {
 			switch e := evidence[i]; {
-			case e.Host == f.Host && strings.Contains(f.Message, e.Message):
+			case e == f, e.Severity == "" && e.Host == f.Host && e.Reason == f.Reason && sameSubject(e, f):
 				repeats = true
 				if f.Severity == plan.SeverityError {
 					linked[i], reported[f] = true, true
@@ -120,11 +125,12 @@ const maxRemedies = 3
 
 // addEvidence adds e to the cause, and its remedy too if withRemedy is true.
 func (c *Cause) addEvidence(e plan.Finding, withRemedy bool) {
-	if withRemedy && !strings.Contains(c.Remedy, e.Remedy) && strings.Count(c.Remedy, ".\n") < maxRemedies-1 {
-		c.Remedy = strings.TrimPrefix(c.Remedy+".\n"+e.Remedy, ".\n")
+	if withRemedy && e.Remedy != "" && !slices.Contains(c.remedies, e.Remedy) && len(c.remedies) < maxRemedies {
+		c.remedies = append(c.remedies, e.Remedy)
+		c.Remedy = strings.Join(c.remedies, ".\n")
 	}
 	if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
 		c.Hosts = append(c.Hosts, e.Host)
 	}
-	c.Evidence = append(c.Evidence, Evidence{e.Host, e.Message})
+	c.Evidence = append(c.Evidence, Evidence{e.Host, e.Reason, e.Message})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
@@ -54,7 +55,7 @@ func TestDiagnosis(t *testing.T) {
 			}
 			m.failed["w1"] = kernelLog.ID()
 			m.failed["w2"] = kernel.ConflictsReport{}.ID()
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindClock,
+			m.plan.Problems = []plan.Finding{{Reason: condition.ClockSkew,
 				Message: "the clock of this computer is 9s behind those of most hosts", Remedy: "Set it"}}
 		}},
 		{"many", "many", func(m *measured) {
@@ -72,7 +73,7 @@ func TestDiagnosis(t *testing.T) {
 			f := m.hosts["cp1"]
 			f.NameServers = nil // which may be intentional
 			m.hosts["cp1"] = f
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindClock, Host: "w1", Message: "it is 9s behind",
+			m.plan.Problems = []plan.Finding{{Reason: condition.ClockSkew, Host: "w1", Message: "it is 9s behind",
 				Remedy: "Set it", Blocks: true}}
 			m.plan.Steps = append(m.plan.Steps,
 				plan.StepChange{Step: plan.Step{StepID: plan.StepID{Host: "w1", Name: "host"}}, Blocked: []plan.Remark{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -142,7 +143,7 @@ func TestChecks(t *testing.T) {
 			m.paths["w1"][0] = measure.Path{To: m.paths["w1"][0].To}
 			m.plan.Problems = []plan.Finding{{Host: "w1", Message: "its kernel is 5.3", Remedy: "Take a newer one"},
 				{Host: "w1", Message: "it is a container"},
-				{Kind: plan.KindClock, Host: "cp1",
+				{Reason: condition.ClockSkew, Host: "cp1",
 					Message: "its clock is 3s behind this workstation's; chrony will set it", Remedy: "x"}}
 		}, true},
 		{"failures", func(m *measured) {

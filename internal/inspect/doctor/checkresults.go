@@ -11,22 +11,19 @@ import (
 	"github.com/docker/go-units"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/preflight"
-	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/config/sizing"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/measure"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
-// Names of the checks. Diagnosis rules refer to checks by name.
+// Names of the checks.
 const (
 	checkReached   = "reached"
 	checkSystem    = "system"
@@ -82,16 +79,20 @@ func (v *surveyResult) checks() Checks {
 	return all
 }
 
+func finding(reason condition.Reason, message, remedy string) plan.Finding {
+	return plan.Finding{Kind: plan.KindOf(reason), Reason: reason, Message: message, Remedy: remedy}
+}
+
 func pass(value string, worse float64) []Check {
 	return []Check{{Outcome: Pass, Value: value, Worse: worse}}
 }
 
-func warn(value string, worse float64, message, remedy string) []Check {
-	return []Check{{Outcome: Warn, Value: value, Worse: worse, Finding: plan.Finding{Message: message, Remedy: remedy}}}
+func warn(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
+	return []Check{{Outcome: Warn, Value: value, Worse: worse, Finding: finding(reason, message, remedy)}}
 }
 
-func fail(value string, worse float64, message, remedy string) []Check {
-	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: plan.Finding{Message: message, Remedy: remedy}}}
+func fail(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
+	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: finding(reason, message, remedy)}}
 }
 
 func (v *surveyResult) reachability() []Check {
@@ -99,7 +100,7 @@ func (v *surveyResult) reachability() []Check {
 	for _, h := range v.cluster.Hosts {
 		c := pass("SSH works and the agent runs as root", 0)
 		if why, missing := v.missing[h.Name]; missing {
-			c = fail("", 0, strings.TrimPrefix(why, h.Name+": "),
+			c = fail(condition.HostUnreachable, "", 0, strings.TrimPrefix(why, h.Name+": "),
 				"Make the host reachable over SSH. Until then it is neither checked nor changed")
 		} else if why := v.lost[h.Name]; why != "" {
 			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
@@ -138,7 +139,7 @@ func (v *surveyResult) processors(h v1alpha1.Host, f facts.Host) []Check {
 	value := fmt.Sprintf("%d", f.CPUs)
 	if want, known := v.recommendedSize(h); known && f.CPUs < want.CPUs {
 		message := "too few CPUs: the host has %s, but %d are recommended for its roles in a cluster of %d nodes"
-		return warn(value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
+		return warn(condition.Undersized, value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(f.CPUs))
 }
@@ -150,7 +151,7 @@ func (v *surveyResult) memory(h v1alpha1.Host, f facts.Host) []Check {
 	value := units.BytesSize(float64(f.Memory))
 	if want, known := v.recommendedSize(h); known && float64(f.Memory) < usableShare*1e9*float64(want.Memory) {
 		message := "the host has %s of memory, but %d GB are recommended for its roles in a cluster of %d nodes"
-		return warn(value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
+		return warn(condition.Undersized, value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(f.Memory))
 }
@@ -166,14 +167,15 @@ func (v *surveyResult) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 	value := units.BytesSize(float64(s.Size))
 	if want, known := v.recommendedSize(h); known && float64(s.Size) < usableShare*1e9*float64(want.Size) {
 		message := "the etcd disk (%s) has %s, but %d GB are recommended for the host's roles in a cluster of %d nodes"
-		return warn(value, -float64(s.Size), fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
+		return warn(condition.Undersized, value, -float64(s.Size),
+			fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(s.Size))
 }
 
 // notChecked returns the result of a check that could not be completed.
 func notChecked(why string) []Check {
-	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run the command again"}}}
+	return []Check{{Outcome: NotChecked, Finding: finding(condition.NotChecked, why, "Run the command again")}}
 }
 
 // Thresholds for the free share of a file system. By default the kubelet deletes images below 15 % free space and
@@ -207,23 +209,23 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
 		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
-			list = append(list, fail(value, 0, "the file system of "+r.Dir+" is read-only",
+			list = append(list, fail(condition.DiskError, value, 0, "the file system of "+r.Dir+" is read-only",
 				"Check \"dmesg\" for disk errors, then remount the file system")...)
 		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
-			list = append(list, fail(value, 0,
+			list = append(list, fail(condition.DiskFull, value, 0,
 				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles,
 					r.Files),
 				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
 		case kubelet && free < evictFree:
-			list = append(list, fail(value, 0,
+			list = append(list, fail(condition.DiskFull, value, 0,
 				fmt.Sprintf("only %s: the kubelet evicts Pods (DiskPressure) below %.0f %%", value, evictFree*100),
 				remedy)...)
 		case kubelet && free < imageFree:
-			list = append(list, warn(value, 0,
+			list = append(list, warn(condition.DiskFull, value, 0,
 				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
 				"Free disk space, or give the host a larger disk")...)
 		case r.Free < minFreeBytes && !r.ReadOnly:
-			list = append(list, fail(value, 0, "only "+value+": writes will soon fail", remedy)...)
+			list = append(list, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail", remedy)...)
 		case fullest.Value == "" || -free > fullest.Worse:
 			fullest.Value, fullest.Worse = value, -free
 		}
@@ -263,13 +265,14 @@ func (v *surveyResult) memberDisk(h v1alpha1.Host, r kernel.SyncReport) []Check 
 	switch {
 	case s.Count < minSyncs:
 		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
-		return fail(value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
+		return fail(condition.SlowDisk, value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
 	case s.P99 > brokenSync:
-		return fail(value, float64(s.P99),
+		return fail(condition.SlowDisk, value, float64(s.P99),
 			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)),
 			remedy)
 	case s.P99 > maxSync:
-		return warn(value, float64(s.P99), fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
+		return warn(condition.SlowDisk, value, float64(s.P99),
+			fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
 	}
 	return pass(value, float64(s.P99))
 }
@@ -288,10 +291,9 @@ func clock(f facts.Host) Check {
 
 func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if len(f.NameServers) == 0 {
-		c := warn("none", 0, "/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
+		return warn(condition.NoNameServers, "none", 0,
+			"/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
 			"Add a nameserver line if Pods need to resolve external names")
-		c[0].Kind = plan.KindNoNameServers
-		return c
 	}
 	var list []measure.NameServer
 	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &list); why != "" {
@@ -309,9 +311,9 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 		"air-gapped site, remove the unreachable servers"
 	switch {
 	case len(dead) == len(list):
-		return warn("", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
+		return warn(condition.LookupFailed, "", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
 	case len(dead) > 0:
-		return warn("", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
+		return warn(condition.LookupFailed, "", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
 	}
 	return pass(fmt.Sprintf("%d responded within %s", len(list), milliseconds(slowest)), float64(slowest))
 }
@@ -324,13 +326,13 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	for _, c := range list {
 		if c.Hardware != "" {
 			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
-				return fail("", 0,
+				return fail(condition.DuplicateAddress, "", 0,
 					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address,
 						c.Hardware),
 					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
 						"(the switch shows which port has its MAC address)")
 			}
-			return fail("", 0,
+			return fail(condition.DuplicateAddress, "", 0,
 				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address,
 					c.Hardware),
 				"Find that machine (the switch shows which port has its MAC address), and change the address of one "+
@@ -387,10 +389,10 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	}
 	switch {
 	case len(lost) > 0:
-		return fail("", 0, "no route to "+strings.Join(lost, ", "),
+		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(lost, ", "),
 			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
 	case len(short) > 0:
-		return fail("", 0,
+		return fail(condition.MTUMismatch, "", 0,
 			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
 				"receives no ICMP message about this, so large responses will hang", sends, strings.Join(short, ", ")),
 			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
@@ -399,7 +401,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	case len(unknown) > 0:
 		return notChecked(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:
-		return warn("", 0,
+		return warn(condition.PingUnanswered, "", 0,
 			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
 			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
@@ -423,7 +425,7 @@ func (v *surveyResult) hostAt(a netip.Addr) string {
 
 func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
-		func(p plan.Finding) bool { return p.Kind == plan.KindPorts && p.Host == h.Name }) {
+		func(p plan.Finding) bool { return p.Reason == condition.PortInUse && p.Host == h.Name }) {
 		return nil // the plan already reports the conflict
 	}
 	var list []measure.Listener
@@ -432,90 +434,7 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	}
 	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
 	if who := preflight.PortConflicts(needed, list); len(who) > 0 {
-		return fail("", 0, preflight.PortsMessage+strings.Join(who, "; "), preflight.PortsRemedy)
+		return fail(condition.PortInUse, "", 0, preflight.PortsMessage+strings.Join(who, "; "), preflight.PortsRemedy)
 	}
 	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
-}
-
-// planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
-// checks the clocks, the CIDRs and the kernel settings.
-func (v *surveyResult) planChecks() []Check {
-	if v.plan == nil {
-		problems := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
-		problems = append(problems, preflight.Overlaps(v.cluster, v.hosts)...)
-		for _, h := range v.cluster.Hosts {
-			problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
-		}
-		c := fail("", 0, v.noPlan,
-			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
-		c[0].Name = checkPlan
-		return append(problemChecks(problems), c...)
-	}
-	list, applicable := problemChecks(v.plan.Problems), !v.plan.Blocked()
-	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, what string) {
-		for i := range v.plan.Steps {
-			s := &v.plan.Steps[i]
-			for _, r := range of(s) {
-				outcome := o
-				if applicable = false; s.Application != "" { // the cluster itself is not affected
-					outcome = Warn
-				}
-				list = append(list, Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
-					Kind: kindOf(r.Resource), Host: s.Host, Remedy: "Run \"kubewright plan\" for details",
-					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
-				}})
-			}
-		}
-	}
-	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, "cannot be applied")
-	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is in an unknown state")
-	if applicable && !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
-		list = append(list,
-			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
-	}
-	return list
-}
-
-// problemChecks converts the problems that need the user's attention into checks.
-func problemChecks(problems []plan.Finding) []Check {
-	var list []Check
-	for _, p := range problems {
-		p = p.Judged()
-		if p.Severity == "" && p.Kind != plan.KindClock { // report clock skew even if apply will correct it
-			continue
-		}
-		c := Check{Name: checkPrepared, Finding: p, Outcome: Warn}
-		if p.Severity == plan.SeverityError {
-			c.Outcome = Fail
-		}
-		switch p.Kind {
-		case plan.KindClock, plan.KindClockSync:
-			c.Name = checkClock
-		case plan.KindPorts:
-			c.Name = checkPorts
-		case plan.KindOverlap:
-			c.Name = checkOverlap
-		case plan.KindOverride:
-			c.Name = checkOverride
-		}
-		if p.Application != "" { // the cluster itself is not affected
-			c.Name, c.Outcome = checkPossible, Warn
-		}
-		c.Severity = "" // a check has an outcome instead of a severity
-		list = append(list, c)
-	}
-	return list
-}
-
-// kindOf returns the kind of a finding about the resource r.
-func kindOf(r resource.ID) plan.Kind {
-	switch r.Kind {
-	case kernel.Swap{}.ID().Kind, kernel.FstabSwap{}.ID().Kind:
-		return plan.KindSwap
-	case kernel.Module{}.ID().Kind, kernel.Sysctl{}.ID().Kind:
-		return plan.KindKernel
-	case staticpod.ManifestCopiesKind:
-		return plan.KindManifest
-	}
-	return ""
 }

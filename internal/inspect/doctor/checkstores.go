@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -67,10 +68,10 @@ func storeChecks(host string, probes []resource.Report, found resource.Found, lo
 		case lost != nil:
 			list = append(list, notChecked(fmt.Sprintf("store %s was not tested: %v", store, lost))...)
 		case why != "":
-			list = append(list, fail(store, 0, why,
+			list = append(list, fail(condition.BackupStoreFailed, store, 0, why,
 				"Correct the store or its entry in backup.s3. Until then, backups are not copied to it")...)
 		case result.Undeleted != "":
-			list = append(list, warn(store, 0,
+			list = append(list, warn(condition.BackupStoreFailed, store, 0,
 				fmt.Sprintf("store %s accepts backups, but refused to delete the test object %s (%s), so old backups "+
 					"cannot be deleted either", store, result.Undeleted, result.Refusal),
 				"Allow deletes. To protect backups, use versioning with Object Lock and a lifecycle rule")...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
@@ -51,24 +52,31 @@ type Cause struct {
 	Remedy string `json:"remedy"`
 	// Explains lists the findings that evidence links to this cause.
 	Explains []plan.Finding `json:"explains,omitempty"`
+
+	remedies []string // the parts of Remedy that come from the evidence
 }
 
 // Evidence is an observation that supports a diagnosed cause. It is separate from plan.Finding because the released
 // JSON format calls the message "text".
 type Evidence struct {
-	Host string `json:"host,omitempty"`
-	Text string `json:"text"`
+	Host   string           `json:"host,omitempty"`
+	Reason condition.Reason `json:"reason,omitempty"`
+	Text   string           `json:"text"`
 }
 
 // Drift is one difference between a host and the cluster file.
 type Drift struct {
-	Kind     plan.Kind `json:"kind,omitempty"`
-	Host     string    `json:"host"`
-	Step     string    `json:"step"`
-	Resource string    `json:"resource"`
+	Kind     plan.Kind        `json:"kind,omitempty"`
+	Reason   condition.Reason `json:"reason"`
+	Host     string           `json:"host"`
+	Step     string           `json:"step"`
+	Resource string           `json:"resource"`
 	// Change describes the difference. Lines holds the changed lines, if any.
 	Change string   `json:"change"`
 	Lines  []string `json:"lines,omitempty"`
+
+	// subject names the resource. For images, it names the missing one, and is empty if all are missing.
+	subject string
 }
 
 // kernelHours is how many hours of the kernel log are searched.

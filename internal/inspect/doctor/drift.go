@@ -2,12 +2,17 @@ package doctor
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 // maxDriftLines limits the changed lines that are shown for each file.
@@ -27,16 +32,7 @@ func (v *surveyResult) drift() []Drift {
 		}
 		for _, r := range s.Changes {
 			for _, c := range r.Changes {
-				d := Drift{Kind: kindOf(r.Resource), Host: s.Host, Step: s.Name, Resource: r.Resource.String(),
-					Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)]}
-				if r.Action == plan.Create {
-					d.Change, d.Lines = "missing", nil
-				}
-				images := []resource.ID{containerd.Images{}.ID(), crio.Images{}.ID(), docker.Images{}.ID()}
-				if slices.Contains(images, r.Resource) && containerd.LacksImage(c) {
-					d.Kind = plan.KindNoImage
-				}
-				list = append(list, d)
+				list = append(list, newDrift(s.StepID, r, c))
 				if r.Action == plan.Create {
 					break
 				}
@@ -44,4 +40,42 @@ func (v *surveyResult) drift() []Drift {
 		}
 	}
 	return list
+}
+
+func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift {
+	d := Drift{Reason: driftReason(r.Resource), Host: step.Host, Step: step.Name, Resource: r.Resource.String(),
+		Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)], subject: r.Resource.Name}
+	images := []resource.ID{containerd.Images{}.ID(), crio.Images{}.ID(), docker.Images{}.ID()}
+	if slices.Contains(images, r.Resource) && containerd.LacksImage(c) {
+		d.Reason, d.subject = condition.ImageMissing, c.What
+	}
+	if r.Action == plan.Create {
+		d.Change, d.Lines = "missing", nil
+		switch d.Reason {
+		case condition.Drifted:
+			d.Reason = condition.NotFound
+		case condition.ImageMissing:
+			d.subject = ""
+		}
+	}
+	d.Kind = plan.KindOf(d.Reason)
+	return d
+}
+
+// driftReason classifies a resource that is not in its desired state.
+func driftReason(r resource.ID) condition.Reason {
+	switch r.Kind {
+	case kernel.Swap{}.ID().Kind, kernel.FstabSwap{}.ID().Kind:
+		return condition.SwapOn
+	case kernel.Module{}.ID().Kind, kernel.Sysctl{}.ID().Kind:
+		if strings.HasPrefix(r.Name, "net.bridge.bridge-nf-call-ip") {
+			return condition.BridgeBypassed
+		}
+		return condition.KernelDrifted
+	case firewall.Forwarding{}.ID().Kind:
+		return condition.FirewallRule
+	case staticpod.ManifestCopiesKind:
+		return condition.DuplicateManifest
+	}
+	return condition.Drifted
 }

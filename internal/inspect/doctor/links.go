@@ -2,10 +2,13 @@ package doctor
 
 import (
 	"net/netip"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -22,100 +25,127 @@ func either(links ...link) link {
 
 func both(a, b link) link { return func(e, f plan.Finding) bool { return a(e, f) && b(e, f) } }
 
-// evidenceSays links any symptom to evidence that matches a pattern.
-func evidenceSays(pattern string) link {
-	re := regexp.MustCompile(pattern)
-	return func(e, _ plan.Finding) bool { return re.MatchString(e.Message) }
+// evidenceIs links any symptom to evidence with the given reason.
+func evidenceIs(reason condition.Reason) link {
+	return func(e, _ plan.Finding) bool { return e.Is(reason) }
 }
 
-// symptomSays links any evidence to a symptom that matches a pattern.
-func symptomSays(pattern string) link {
-	re := regexp.MustCompile(pattern)
-	return func(_, f plan.Finding) bool { return re.MatchString(f.Message) }
+// symptomIs links any evidence to the symptoms with the given reasons.
+func symptomIs(list ...condition.Reason) link {
+	return func(_, f plan.Finding) bool { return f.Is(list...) }
 }
 
-// symptomIs links any evidence to a symptom of the given kinds.
-func symptomIs(kinds ...plan.Kind) link {
-	return func(_, f plan.Finding) bool { return slices.Contains(kinds, f.Kind) }
-}
-
-// sameHost reports whether the symptom is on the host of the evidence, or is about the cluster and names that host.
+// sameHost reports whether the symptom is on the host of the evidence, or is about the cluster and involves that host.
 func sameHost(e, f plan.Finding) bool {
-	return e.Host != "" && (f.Host == e.Host || f.Host == "" && hasName(f.Message, e.Host))
+	return e.Host != "" && (f.Host == e.Host || f.Host == "" && slices.Contains(f.Condition().Peers(), e.Host))
 }
 
-// hostSays links the symptoms on the host of the evidence that match a pattern.
-func hostSays(pattern string) link { return both(sameHost, symptomSays(pattern)) }
+func sameSubject(e, f plan.Finding) bool { return e.Subject == f.Subject }
 
-// hasName reports whether text contains a name, and not only as a part of a longer name.
-func hasName(text, name string) bool {
-	if name == "" || !strings.Contains(text, name) {
-		return false
-	}
-	all := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \n,;:()/\"", r) })
-	return slices.Contains(all, name) || slices.Contains(all, name+".")
+// onHost links the symptoms with the given reasons on the host of the evidence.
+func onHost(list ...condition.Reason) link { return both(symptomIs(list...), sameHost) }
+
+// programOf returns a finding's subject as the name of a program.
+func programOf(f plan.Finding) string { return strings.TrimSuffix(f.Subject, ".service") }
+
+// program links the failures of the given programs on the host of the evidence.
+func program(names ...string) link {
+	return func(e, f plan.Finding) bool { return e.Host == f.Host && slices.Contains(names, programOf(f)) }
 }
 
-// failingProgram matches the start of a finding about a program, such as "kubelet.service is failed".
-var failingProgram = regexp.MustCompile(`^(?:the (etcd) member|([a-z-]+)\.service |(kube-[a-z-]+): )`)
+func isRuntime(f plan.Finding) bool {
+	return slices.Contains([]string{"containerd", "crio", "docker", "cri-docker"}, programOf(f))
+}
 
-// programOf returns the program that a finding is about, or "".
-func programOf(f plan.Finding) string {
-	m := failingProgram.FindStringSubmatch(f.Message)
-	if m == nil {
-		return ""
+// needsKubelet links the failures of a host's kubelet, and of what needs it.
+func needsKubelet(e, f plan.Finding) bool {
+	return sameHost(e, f) &&
+		(programOf(f) == "kubelet" || f.Is(condition.NotStarted, condition.NodeSilent, condition.NodeUnregistered))
+}
+
+// needsRuntime links the failures of a host's container runtime, and of what needs it.
+func needsRuntime(e, f plan.Finding) bool {
+	return needsKubelet(e, f) ||
+		sameHost(e, f) && (isRuntime(f) || f.Is(condition.RuntimeDown) || workloadNamespace(f) != "")
+}
+
+// needsService links evidence about the kubelet or the runtime to the failures of what needs that service.
+func needsService(e, f plan.Finding) bool {
+	return programOf(e) == "kubelet" && needsKubelet(e, f) || isRuntime(e) && needsRuntime(e, f)
+}
+
+// costsQuorum links evidence about the host of an etcd member to the lack of a quorum in that etcd cluster.
+func (v *surveyResult) costsQuorum() link {
+	clusters := v.cluster.EtcdClusters()
+	return func(e, f plan.Finding) bool {
+		return f.Is(condition.NoQuorum, condition.QuorumUnknown) && slices.ContainsFunc(clusters,
+			func(c cluster.EtcdCluster) bool { return c.Name == f.Subject && c.HasHost(e.Host) })
 	}
-	return m[1] + m[2] + m[3]
+}
+
+// quotes reports whether a finding contains a name, and not only as a part of a longer name. It finds the processes,
+// files and objects that the kernel, programs and Kubernetes name in their errors.
+func quotes(f plan.Finding, name string) bool {
+	return name != "" && strings.Contains(f.Message, name) &&
+		regexp.MustCompile(`(^|[^\w.-])`+regexp.QuoteMeta(name)+`\.?($|[^\w.-])`).MatchString(f.Message)
 }
 
 // namesProgram reports whether the evidence names the program that fails on the same host.
 func namesProgram(e, f plan.Finding) bool {
-	program := programOf(f)
 	const commLength = 15 // the kernel truncates the names of processes
-	process := program[:min(len(program), commLength)]
-	return e.Host == f.Host && (hasName(e.Message, program) || hasName(e.Message, process))
+	name := programOf(f)
+	return e.Host == f.Host && (quotes(e, name) || quotes(e, name[:min(len(name), commLength)]))
 }
 
-// driftedPath captures the path in a drift entry such as "file /etc/kubernetes/scheduler.conf: content".
-var driftedPath = regexp.MustCompile(`^\S+ (/[^\s:]+)`)
+func lacksAllImages(e, _ plan.Finding) bool { return e.Is(condition.ImageMissing) && e.Subject == "" }
 
 // changedInput reports whether the evidence is a changed file that the symptom quotes or that belongs to the failing
-// program, or a deleted object that the symptom is about. A stopped unit is a symptom itself, and explains nothing.
+// program, or a deleted workload that the symptom is about. A stopped unit is a symptom itself, and explains nothing.
 func changedInput(e, f plan.Finding) bool {
-	if object, deleted := strings.CutSuffix(e.Message, ": missing"); deleted && strings.HasPrefix(object, "object ") {
-		return strings.HasPrefix(f.Message, strings.TrimPrefix(object, "object ")+":")
+	if !path.IsAbs(e.Subject) {
+		return e.Is(condition.NotFound) && workloadNamespace(f) != "" && sameSubject(e, f)
 	}
-	m := driftedPath.FindStringSubmatch(e.Message)
-	if m == nil || e.Host != f.Host {
-		return false
+	name, parts := programOf(f), strings.FieldsFunc(e.Subject, func(r rune) bool { return r == '/' || r == '.' })
+	return e.Host == f.Host && (strings.Contains(f.Message, e.Subject) || slices.Contains(parts, name) ||
+		slices.Contains(parts, strings.TrimPrefix(name, "kube-")))
+}
+
+// quotesWebhook reports whether the symptom names a webhook that the evidence blames.
+func quotesWebhook(e, f plan.Finding) bool {
+	return slices.ContainsFunc(e.Condition().Peers(), func(webhook string) bool { return quotes(f, webhook) })
+}
+
+// quotesAPI reports whether the symptom names the group and version of the APIService in the evidence.
+func quotesAPI(e, f plan.Finding) bool {
+	version, group, named := strings.Cut(e.Subject, ".")
+	return named && quotes(f, group+"/"+version)
+}
+
+// workloadNamespace returns the namespace of a subject such as "Deployment kube-system/coredns", or else "".
+func workloadNamespace(f plan.Finding) string {
+	kind, name, _ := strings.Cut(f.Subject, " ")
+	if kind != "Deployment" && kind != "DaemonSet" && kind != "StatefulSet" {
+		return ""
 	}
-	program, parts := programOf(f), strings.FieldsFunc(m[1], func(r rune) bool { return r == '/' || r == '.' })
-	return strings.Contains(f.Message, m[1]) || slices.Contains(parts, program) ||
-		slices.Contains(parts, strings.TrimPrefix(program, "kube-"))
+	return path.Dir(name)
+}
+
+// inNamespace reports whether the symptom is about a workload in one of the namespaces that the evidence is about.
+func inNamespace(e, f plan.Finding) bool {
+	return e.Subject != "" && slices.Contains(strings.Split(e.Subject, ","), workloadNamespace(f))
 }
 
 // isPodTraffic reports whether a finding is a failed probe from a Pod or to a Pod.
 func isPodTraffic(f plan.Finding) bool {
-	return strings.HasPrefix(f.Message, "Pods on this node cannot ") || peerOf(f) != ""
-}
-
-// peerOf returns the node whose Pods a finding says are unreachable, or "".
-func peerOf(f plan.Finding) string {
-	for _, source := range []string{"Pods on this node", "the API server's host"} {
-		if rest, found := strings.CutPrefix(f.Message, source+" cannot reach Pods on "); found {
-			peer, _, _ := strings.Cut(rest, " ")
-			return peer
-		}
-	}
-	return ""
+	return f.Is(condition.PodsUnreachable, condition.ClusterIPUnreachable)
 }
 
 // unreachedPeers returns, for each node, the nodes whose Pods it cannot reach.
 func unreachedPeers(findings []plan.Finding) map[string][]string {
 	peers := map[string][]string{}
 	for _, f := range findings {
-		if peer := peerOf(f); peer != "" {
-			peers[f.Host] = append(peers[f.Host], peer)
+		if f.Is(condition.PodsUnreachable) {
+			peers[f.Host] = append(peers[f.Host], f.Peer)
 		}
 	}
 	return peers
@@ -126,30 +156,18 @@ func unreachedPeers(findings []plan.Finding) map[string][]string {
 func onPodPath(findings []plan.Finding) link {
 	peers := unreachedPeers(findings)
 	return func(e, f plan.Finding) bool {
-		if peer := peerOf(f); peer != "" {
-			return e.Host == f.Host || e.Host == peer
+		if f.Is(condition.PodsUnreachable) {
+			return e.Host == f.Host || e.Host == f.Peer
 		}
 		return isPodTraffic(f) && (e.Host == f.Host || slices.Contains(peers[f.Host], e.Host))
 	}
 }
 
-var (
-	// overlappingNetwork captures a host's network in a finding of the kind plan.KindOverlap.
-	overlappingNetwork = regexp.MustCompile(`the (?:address|route to) ([0-9a-f:.]+/\d+)`)
-	// probedAddress captures the target of a failed probe from a Pod.
-	probedAddress = regexp.MustCompile(`, \[?([0-9a-f:.]+)\]?:\d+\): `)
-)
-
-// capturesTarget reports whether a host's own network contains the address that its Pods cannot reach. A route to a
-// larger network does not count, because the cluster's routes take precedence.
+// capturesTarget reports whether a host's own network contains the address that its Pods cannot reach.
 func capturesTarget(e, f plan.Finding) bool {
-	target := probedAddress.FindStringSubmatch(f.Message)
-	if target == nil || e.Host != f.Host || strings.Contains(e.Message, " is part of ") {
-		return false
-	}
-	a, _ := netip.ParseAddr(target[1]) // no prefix contains an invalid address
-	return slices.ContainsFunc(overlappingNetwork.FindAllStringSubmatch(e.Message, -1), func(m []string) bool {
-		p, _ := netip.ParsePrefix(m[1])
-		return p.Contains(a)
+	target, _ := netip.ParseAddr(f.Subject) // no prefix contains an invalid address
+	return e.Host == f.Host && isPodTraffic(f) && slices.ContainsFunc(e.Condition().Peers(), func(network string) bool {
+		p, _ := netip.ParsePrefix(network)
+		return p.Contains(target)
 	})
 }

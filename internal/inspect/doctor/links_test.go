@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -28,8 +29,27 @@ func outline(d Diagnosis) []string {
 	return append(list, fmt.Sprintf("%d unknown", len(d.Unexplained)))
 }
 
-func failure(kind plan.Kind, host, message string) plan.Finding {
-	return plan.Finding{Severity: plan.SeverityError, Kind: kind, Host: host, Message: message, Remedy: "Fix it"}
+func failure(reason condition.Reason, host, subject, message string) plan.Finding {
+	return plan.NewFinding(plan.SeverityError, host, condition.New(reason, subject, message), "Fix it")
+}
+
+func causedBy(cause condition.Reason, peer string, f plan.Finding) plan.Finding {
+	f.Cause, f.Peer = cause, peer
+	return f
+}
+
+// Doctor reaches the same diagnosis whatever the messages of status say.
+func TestDiagnosisIgnoresWording(t *testing.T) {
+	for _, fault := range []string{"many", "no-cluster", "stale-data", "no-services", "no-dns", "no-forwarding"} {
+		s := recordedStatus(t, fault)
+		want := outline(newMeasured(t).survey().diagnosis(s))
+		for i := range s.Findings {
+			s.Findings[i].Message, s.Findings[i].Remedy = fmt.Sprint("message ", i), "remedy"
+		}
+		if got := outline(newMeasured(t).survey().diagnosis(s)); !slices.Equal(got, want) || len(got) < 2 {
+			t.Errorf("%s: got %q with other messages, want a cause and %q", fault, got, want)
+		}
+	}
 }
 
 func TestLinksNeedEvidence(t *testing.T) {
@@ -60,7 +80,8 @@ func TestLinksNeedEvidence(t *testing.T) {
 	}
 	overlap := func(network string) func(*measured) {
 		return func(m *measured) {
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindOverlap, Host: "w1", Remedy: "Renumber it",
+			m.plan.Problems = []plan.Finding{{Reason: condition.NetworkOverlap, Host: "w1", Peer: network,
+				Remedy:  "Renumber it",
 				Message: "the Pod CIDR 10.244.0.0/16 overlaps the address " + network + " of interface eth1"}}
 		}
 	}
@@ -68,9 +89,11 @@ func TestLinksNeedEvidence(t *testing.T) {
 	const byHand = "something was changed by hand, or is not as it was"
 	const blocked = "a firewall keeps Pods from other nodes"
 	const overlaps = "a host's network overlaps the cluster's"
-	timeout := []plan.Finding{failure("", "cp1", "the etcd member is unhealthy: context deadline exceeded")}
-	crash := []plan.Finding{failure("", "cp1", "kube-controller-manager: container x exited with code 137")}
-	kubelet := []plan.Finding{failure("", "w1", "kubelet.service is inactive")}
+	timeout := []plan.Finding{failure(condition.NotReady, "cp1", "etcd",
+		"the etcd member is unhealthy: context deadline exceeded")}
+	crash := []plan.Finding{causedBy(condition.Killed, "",
+		failure(condition.Crashed, "cp1", "kube-controller-manager", "it exited with code 137"))}
+	kubelet := []plan.Finding{failure(condition.Inactive, "w1", "kubelet.service", "kubelet.service is inactive")}
 	lost := recordedStatus(t, "pod-firewall").Findings
 	for _, c := range []struct {
 		name     string
@@ -92,20 +115,25 @@ func TestLinksNeedEvidence(t *testing.T) {
 			[]string{"observed: " + byHand + " [w1]", "1 unknown"}},
 		{"a stopped unit", drift("unit", "kubelet.service"), kubelet,
 			[]string{"observed: " + byHand + " [w1]", "1 unknown"}},
+		{"unreachable members cost the quorum", func(m *measured) {
+			delete(m.hosts, "cp3")
+			m.missing["cp3"] = "no route to host"
+		}, []plan.Finding{failure(condition.NoQuorum, "", "etcd", "etcd: no quorum: 1 of 3 members are healthy")},
+			[]string{"hosts do not answer [cp3] explains 1", "0 unknown"}},
 		{"lost packets", func(*measured) {}, lost, []string{"4 unknown"}},
 		{"lost packets and a rule", func(m *measured) {
 			m.report("w2", firewall.DropRulesReport{}, []string{"table inet site, chain in: udp dport 8472 drop"})
 		}, lost, []string{blocked + " [w2] explains 4", "0 unknown"}},
-		{"a rejected connection", func(*measured) {}, []plan.Finding{failure(plan.KindPodFirewall, "w1",
-			"Pods on this node cannot reach Pods on w2 (a/b, 10.244.4.2:53): rejected by 10.0.0.1 (x)"), lost[1]},
+		{"a rejected connection", func(*measured) {},
+			[]plan.Finding{causedBy(condition.PacketsRejected, "w2", lost[0]), lost[1]},
 			[]string{blocked + " [w1] explains 1", "0 unknown"}},
-		{"lost direct routes", func(*measured) {}, append(slices.Clone(lost), failure(plan.KindPodRoute, "w2",
-			"flannel's direct routes to the Pods on other nodes are missing")),
+		{"lost direct routes", func(*measured) {}, append(slices.Clone(lost),
+			failure(condition.FlannelRoutesMissing, "w2", "", "the routes are missing")),
 			[]string{"flannel's direct routes are missing [w2] explains 4", "0 unknown"}},
 		{"no forwarding", func(*measured) {}, recordedStatus(t, "no-forwarding").Findings,
 			[]string{"IP forwarding is off [w1] explains 4", "0 unknown"}},
 		{"no forwarding, and the line that turns it off", func(m *measured) {
-			m.plan.Problems = []plan.Finding{{Kind: plan.KindOverride, Host: "w1", Remedy: "Remove it",
+			m.plan.Problems = []plan.Finding{{Reason: condition.KernelOverridden, Host: "w1", Remedy: "Remove it",
 				Message: "/etc/sysctl.conf:69 sets net.ipv4.ip_forward = 0"}}
 		}, recordedStatus(t, "no-forwarding").Findings, []string{"IP forwarding is off [w1] explains 4",
 			"observed: kernel settings are overridden [w1]", "0 unknown"}},

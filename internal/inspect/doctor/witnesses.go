@@ -9,21 +9,17 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
-
-// witnesses holds, by host, the evidence that can link a measurement to a symptom.
-type witnesses struct {
-	slowSyncs map[string][]string // etcd's own reports of a slow disk
-	dropRules map[string][]string // firewall rules that block Pod traffic
-}
 
 // kernelLog is the request for recent errors in a host's kernel log.
 var kernelLog = kernel.LogReport{Hours: kernelHours}
@@ -81,24 +77,25 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 }
 
 // dropRules describes the firewall rules of a host that block Pod traffic.
-func (v *surveyResult) dropRules(h v1alpha1.Host) []string {
+func (v *surveyResult) dropRules(h v1alpha1.Host) (list []plan.Finding) {
 	var rules []string
 	_ = v.found[h.Name].Get(firewall.DropRulesReport{}.ID(), &rules) // diagnosis reports the error
-	for i, rule := range rules {
-		rules[i] = "a firewall rule blocks Pod traffic: " + rule
+	for _, rule := range rules {
+		list = append(list, plan.Finding{Host: h.Name, Reason: condition.FirewallRule,
+			Message: "a firewall rule blocks Pod traffic: " + rule})
 	}
-	return rules
+	return list
 }
 
 // slowSyncs describes the slow disk writes that the etcd members of a host logged recently.
-func (v *surveyResult) slowSyncs(h v1alpha1.Host) []string {
-	var list []string
+func (v *surveyResult) slowSyncs(h v1alpha1.Host) (list []plan.Finding) {
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		var log container.LogFound
 		_ = v.found[h.Name].Get(container.LogReport{Name: name}.ID(), &log) // without a log there is no evidence
 		if n, longest := countSlowSyncs(log.Lines, v.hosts[h.Name].Clock.Add(-slowSyncAge)); n > 0 {
-			list = append(list, fmt.Sprintf("%s logged %s in the last %.0f minutes; the longest took %s", name,
-				words.Count(n, `"slow fdatasync" warning`), slowSyncAge.Minutes(), longest.Round(time.Millisecond)))
+			message := fmt.Sprintf("%s logged %s in the last %.0f minutes; the longest took %s", name,
+				words.Count(n, `"slow fdatasync" warning`), slowSyncAge.Minutes(), longest.Round(time.Millisecond))
+			list = append(list, plan.Finding{Host: h.Name, Reason: condition.SlowSyncs, Message: message})
 		}
 	}
 	return list

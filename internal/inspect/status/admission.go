@@ -7,12 +7,11 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
 // addAdmissionFindings reports the dry runs that failed. A policy or quota that denies the sample Pod is doing its job.
-func (c *checker) addAdmissionFindings() (unchecked string) {
+func (c *checker) addAdmissionFindings() {
 	var outages []admissionOutage
 	for _, p := range c.rejected {
 		hooks := c.webhooksBehind(p.Condition, kubehealth.CreatePods)
@@ -20,10 +19,10 @@ func (c *checker) addAdmissionFindings() (unchecked string) {
 		case p.Reason == condition.WebhookFailed || p.Reason == condition.NoResponse && len(hooks) > 0:
 			outages = addOutage(outages, c.webhookOutage(p, hooks), p.Namespace)
 		case p.Reason == condition.PolicyBroken:
-			outages = addOutage(outages, admissionOutage{cause: ": " + p.Message, remedy: "Create the parameters of " +
-				"that admission policy, or delete its binding"}, p.Namespace)
+			outages = addOutage(outages, admissionOutage{reason: p.Reason, cause: ": " + p.Message,
+				remedy: "Create the parameters of that admission policy, or delete its binding"}, p.Namespace)
 		case p.Reason == condition.NoResponse || p.Reason == condition.NotChecked:
-			unchecked = p.Message
+			c.incomplete = p.Message
 		case p.Reason == condition.DependencyMissing:
 			c.addDependencyFinding(p)
 		case p.Reason == condition.Denied && p.Workload != "":
@@ -31,17 +30,17 @@ func (c *checker) addAdmissionFindings() (unchecked string) {
 			if len(hooks) > 0 {
 				by = " by " + c.blame(hooks)
 			}
-			c.warnWithKind(plan.KindAdmission, "",
+			c.warn(condition.Denied, "",
 				fmt.Sprintf("a new Pod of %s would be denied%s: %s", p.Workload, by, p.Message),
 				"Exempt the namespace "+p.Namespace+" from that policy, or Pods that are deleted cannot be replaced")
 		}
 	}
 	for _, o := range outages {
-		c.failWithKind(plan.KindAdmission, "", fmt.Sprintf("new Pods in %s %s are rejected%s%s",
+		message := fmt.Sprintf("new Pods in %s %s are rejected%s%s",
 			words.Plural(len(o.namespaces), "namespace", "namespaces"), words.Join(o.namespaces, maxListed), o.cause,
-			o.detail), o.remedy)
+			o.detail)
+		c.failWith("", blockedBy(o.hooks, o.reason, strings.Join(o.namespaces, ","), message), o.remedy)
 	}
-	return unchecked
 }
 
 // admissionOutage is a fault that rejects Pods regardless of their content.
@@ -50,6 +49,8 @@ type admissionOutage struct {
 	cause, detail string
 	remedy        string
 	namespaces    []string
+	reason        condition.Reason
+	hooks         []kubehealth.Webhook
 }
 
 // addOutage adds a namespace to the outage with the same cause, or adds the outage.
@@ -66,23 +67,25 @@ func addOutage(outages []admissionOutage, o admissionOutage, namespace string) [
 
 func (c *checker) webhookOutage(p kubehealth.RejectedPod, hooks []kubehealth.Webhook) admissionOutage {
 	if len(hooks) == 0 {
-		return admissionOutage{cause: " by a webhook", detail: ": " + p.Message,
+		return admissionOutage{reason: condition.WebhookFailed, cause: " by a webhook", detail: ": " + p.Message,
 			remedy: "Repair the webhook's server. \"kubectl get validatingwebhookconfigurations," +
 				"mutatingwebhookconfigurations\" lists the configurations"}
 	}
-	return admissionOutage{cause: " by " + c.blame(hooks), detail: ": " + p.Message, remedy: webhookRemedy(hooks)}
+	return admissionOutage{reason: condition.WebhookFailed, cause: " by " + c.blame(hooks), detail: ": " + p.Message,
+		hooks: hooks, remedy: webhookRemedy(hooks)}
 }
 
 // addDependencyFinding reports a missing ServiceAccount or PriorityClass. It skips other namespaces than the built-in
 // ones, which may have been created a moment ago.
 func (c *checker) addDependencyFinding(p kubehealth.RejectedPod) {
+	p.Subject = p.Namespace
 	switch {
 	case p.Workload != "":
-		c.failWithKind(plan.KindAdmission, "", "new Pods of "+p.Workload+" are rejected: "+p.Message,
+		c.failWith("", p.Prefixed("new Pods of "+p.Workload+" are rejected: "),
 			"Run \"kubewright apply\" to restore the workload and the objects that it needs. If its "+
 				"ServiceAccount was missing, then delete its Pods, whose tokens are no longer valid")
 	case p.Namespace == "default" || p.Namespace == "kube-system":
-		c.failWithKind(plan.KindAdmission, "", "new Pods in namespace "+p.Namespace+" are rejected: "+p.Message,
+		c.failWith("", p.Prefixed("new Pods in namespace "+p.Namespace+" are rejected: "),
 			"The controller manager creates the ServiceAccount default; "+c.leaderLog(controllerManager)+
 				" shows why it does not")
 	}
@@ -90,7 +93,7 @@ func (c *checker) addDependencyFinding(p kubehealth.RejectedPod) {
 
 // addWorkloadFindings reports workloads whose Pods are not being created. A controller keeps its last failure for up to
 // 17 minutes after the cause is gone, so a failure is an error only while its webhook cannot be called.
-func (c *checker) addWorkloadFindings() (unchecked string) {
+func (c *checker) addWorkloadFindings() {
 	var ignored []string
 	var others []kubehealth.BlockedWorkload
 	for _, w := range c.blocked {
@@ -101,22 +104,20 @@ func (c *checker) addWorkloadFindings() (unchecked string) {
 		case len(hooks) == 0 || !isDead(hooks[0]):
 			others = append(others, w)
 		case !c.blamed[configurationOf(hooks[0])]:
-			c.failWithKind(plan.KindAdmission, "",
-				fmt.Sprintf("%s cannot create Pods because of %s: %s", w.Ref, c.blame(hooks), w.Failure),
-				webhookRemedy(hooks))
+			message := fmt.Sprintf("%s cannot create Pods because of %s: %s", w.Ref, c.blame(hooks), w.Failure)
+			c.failWith("", blockedBy(hooks, condition.WebhookFailed, w.Ref.String(), message), webhookRemedy(hooks))
 		}
 	}
 	if len(ignored) > 0 && c.hasSettledLeader(controllerManager) {
-		c.failWithKind(plan.KindScheduling, "",
+		c.fail(condition.NotProcessed, "",
 			"the controller manager has a leader, but has not processed "+words.Join(ignored, maxListed),
 			"Check that controllerManager.extraArgs does not disable the deployment controller; "+
 				c.leaderLog(controllerManager)+" shows its errors")
 	}
-	addEach(c, plan.KindAdmission, "workloads cannot create Pods", others, func(w kubehealth.BlockedWorkload) {
-		c.warnWithKind(plan.KindAdmission, "",
-			fmt.Sprintf("%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),
+	addEach(c, condition.PodCreationFailed, "workloads cannot create Pods", others, func(w kubehealth.BlockedWorkload) {
+		c.warnWith("", condition.Newf(condition.PodCreationFailed, w.Ref.String(),
+			"%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),
 			fmt.Sprintf("Remove that cause. The controller retries within 17 minutes, or at once after "+
 				"\"kubectl -n %s rollout restart %s %s\"", w.Ref.Namespace, strings.ToLower(w.Ref.Kind), w.Ref.Name))
 	})
-	return ""
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -71,28 +72,29 @@ func (v *statusData) applications() (list []ApplicationStatus) {
 }
 
 // addApplicationFindings warns about manifests and charts that are not ready. They never make the cluster unhealthy.
-func (v *statusData) addApplicationFindings(f *findingList, list []ApplicationStatus) {
-	if v.apiHost == "" { // addAPIFindings reports this
+func (c *checker) addApplicationFindings() {
+	if c.apiHost == "" { // addAPIFindings reports this
 		return
 	}
-	for _, a := range list {
-		w := plan.Finding{Severity: plan.SeverityWarning, Application: a.Name}
+	for _, a := range c.parts.Applications {
+		w := plan.Finding{Severity: plan.SeverityWarning, Application: a.Name, Cause: condition.CauseOf(a.Why)}
 		switch a.Phase {
 		case application.Ready:
 			continue
 		case application.NotApplied:
-			w.Message, w.Remedy = "is not applied yet", "Run \"kubewright apply\""
+			w.Reason, w.Message, w.Remedy = condition.NotApplied, "is not applied yet", "Run \"kubewright apply\""
 		case application.NotReady:
-			w.Message = "is not ready"
+			w.Reason, w.Message = condition.NotReady, "is not ready"
 			w.Remedy = "Inspect its Pods with kubectl. \"kubewright plan\" shows whether its objects were changed"
 		case application.Failed:
-			w.Message, w.Remedy = "failed", "Correct the cause, then run \"kubewright apply\""
+			w.Reason, w.Message = condition.ApplyFailed, "failed"
+			w.Remedy = "Correct the cause, then run \"kubewright apply\""
 		default:
-			w.Kind, w.Message, w.Remedy = plan.KindNotChecked, "could not be checked", "Run the command again"
+			w.Reason, w.Message, w.Remedy = condition.NotChecked, "could not be checked", "Run the command again"
 		}
 		if w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message); a.Why != "" {
 			w.Message += ": " + a.Why
 		}
-		f.list = append(f.list, w)
+		c.add(w)
 	}
 }

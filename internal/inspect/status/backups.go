@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
@@ -73,47 +74,51 @@ func (v *statusData) backupsFound() map[string]etcdmember.BackupsFound {
 }
 
 // addBackupFindings reports failed, overdue and untested backups.
-func (v *statusData) addBackupFindings(f *findingList, s *BackupsStatus) {
+func (c *checker) addBackupFindings() {
+	s := c.parts.Backups
 	if s == nil {
 		return
 	}
-	said := v.backupsFound()
+	said := c.backupsFound()
 	every, told := time.Duration(0), time.Time{}
 	for _, host := range slices.Sorted(maps.Keys(said)) {
 		b := said[host]
 		every, told = b.Every, later(told, b.Told)
 		if b.Taken.Failed != "" {
-			f.warn(host, "the last backup failed: "+b.Taken.Failed, "Run \"kubewright backup now\" to try again")
+			c.warn(condition.BackupFailed, host, "the last backup failed: "+b.Taken.Failed,
+				"Run \"kubewright backup now\" to try again")
 		}
 		if b.Taken.Warning != "" {
-			f.fail(host, b.Taken.Warning,
+			c.fail(condition.EtcdInconsistent, host, b.Taken.Warning,
 				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
 		}
 		if b.Tested.Failed != "" {
-			f.fail(host, b.Tested.Failed,
+			c.fail(condition.BackupFailed, host, b.Tested.Failed,
 				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
 		}
 		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
 			if why := b.Stores[store].Failed; why != "" {
-				f.warn(host, "copying the last backup to a store failed: "+why,
+				c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
 					"Run \"kubewright backup now\" to try again")
 			}
 		}
 	}
-	switch since := v.now.Sub(later(s.Newest, told)); {
+	switch since := c.now.Sub(later(s.Newest, told)); {
 	case since <= maxBackupAge(every):
 	case s.Newest.IsZero():
-		f.warn("", "the cluster has no backup",
+		c.warn(condition.BackupOverdue, "", "the cluster has no backup",
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	default:
-		f.warn("", fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
-			roughly(v.now.Sub(s.Newest)), roughly(every)),
+		c.warn(condition.BackupOverdue, "",
+			fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
+				roughly(c.now.Sub(s.Newest)), roughly(every)),
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	}
-	if v.now.Sub(later(s.Tested, told)) > maxTestAge {
-		f.warn("", "no backup has been tested for more than a week", "Run \"kubewright backup test\"")
+	if c.now.Sub(later(s.Tested, told)) > maxTestAge {
+		c.warn(condition.BackupOverdue, "", "no backup has been tested for more than a week",
+			"Run \"kubewright backup test\"")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -98,7 +99,7 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Fi
 			names = append(names, fmt.Sprintf("and %d more", more))
 		}
 		message := fmt.Sprintf(of.message, numberOf(of.pods.Count, "pending Pod")) + ": " + strings.Join(names, ", ")
-		hints = append(hints, plan.Finding{Message: message, Remedy: of.remedy})
+		hints = append(hints, plan.Finding{Reason: condition.TooFewWorkers, Message: message, Remedy: of.remedy})
 	}
 	return hints
 }
@@ -112,7 +113,7 @@ func idleHints(idle []capacity.Idle) []plan.Finding {
 				"have space for its %s",
 				w.Percent, numberOf(w.Pods, "Pod"))
 		}
-		hints = append(hints, plan.Finding{Host: w.Name, Message: message,
+		hints = append(hints, plan.Finding{Reason: condition.WorkerIdle, Host: w.Name, Message: message,
 			Remedy: "\"kubewright node remove " + w.Name + " --apply\" drains and removes it"})
 	}
 	return hints

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
-	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -18,51 +16,55 @@ import (
 // quorumFirst is the remedy for an API outage that etcd causes.
 const quorumFirst = "Restore the etcd quorum first: no API server becomes ready without it"
 
-func (v *statusData) addAPIFindings(f *findingList, s Status) {
-	if v.apiHost == "" {
+func (c *checker) addAPIFindings() {
+	if c.apiHost == "" {
 		through := ""
-		for _, b := range s.Endpoint.Balancers {
+		for _, b := range c.parts.Endpoint.Balancers {
 			if b.State == Healthy {
 				through = b.Host
 			}
 		}
-		planes := v.cluster.With(v1alpha1.ControlPlane)
-		unreachable := count(planes, func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" })
+		planes := c.cluster.With(v1alpha1.ControlPlane)
+		unreachable := count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
+		noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
+		for _, h := range planes {
+			noAPI = noAPI.WithPeers(h.Name)
+		}
 		switch {
 		case through != "":
-			f.fail("", "an API server responds to "+through+", but nodes cannot be listed because no control plane "+
-				"is reachable",
+			c.fail(condition.StateUnknown, "",
+				"an API server responds to "+through+", but nodes cannot be listed because no control plane "+
+					"is reachable",
 				"Bring the unreachable control planes back")
 		case unreachable == len(planes):
-			f.fail("", "the state of the API servers is unknown: no control plane is reachable",
+			c.fail(condition.StateUnknown, "", "the state of the API servers is unknown: no control plane is reachable",
 				"Bring the control planes back")
-		case s.Etcd.Quorum == Unhealthy:
-			f.fail("", v.noAPI, quorumFirst)
+		case c.parts.Etcd.Quorum == Unhealthy:
+			c.failWith("", noAPI, quorumFirst)
 		default:
-			f.fail("", v.noAPI, "Fix the problems reported for the control planes")
+			c.failWith("", noAPI, "Fix the problems reported for the control planes")
 		}
 	}
-	for _, c := range s.ControlPlanes {
-		if v.unreachable(c.Host) != "" {
+	for _, cp := range c.parts.ControlPlanes {
+		if c.unreachable(cp.Host) != "" {
 			continue // the unreachable host is already reported
 		}
 		for _, p := range []struct {
 			name string
 			ProgramStatus
 		}{
-			{"kube-apiserver", c.APIServer}, {"kube-controller-manager", c.ControllerManager},
-			{"kube-scheduler", c.Scheduler},
+			{"kube-apiserver", cp.APIServer}, {"kube-controller-manager", cp.ControllerManager},
+			{"kube-scheduler", cp.Scheduler},
 		} {
 			switch {
-			case p.State == Unhealthy && p.Why != noManifest &&
-				!strings.HasSuffix(p.Why, resource.Suspension("").Message) &&
-				v.apiHost == "" && s.Etcd.Quorum == Unhealthy:
-				f.fail(c.Host, p.name+": "+p.Why, quorumFirst)
+			case p.State == Unhealthy && !p.fault.Is(condition.NotFound, condition.Suspended) &&
+				c.apiHost == "" && c.parts.Etcd.Quorum == Unhealthy:
+				c.failWith(cp.Host, p.about(p.name, p.name+": "), quorumFirst)
 			case p.State == Unhealthy:
-				f.fail(c.Host, p.name+": "+p.Why, v.podRemedy(c.Host, p.name))
+				c.failWith(cp.Host, p.about(p.name, p.name+": "), c.podRemedy(cp.Host, p.name))
 			case p.State == Unknown:
-				unit := facts.RuntimeNamed(v.hosts[c.Host].Kubernetes.Runtime).Unit
-				f.fail(c.Host, "the state of "+p.name+" is unknown: "+p.Why,
+				unit := facts.RuntimeNamed(c.hosts[cp.Host].Kubernetes.Runtime).Unit
+				c.fail(condition.RuntimeDown, cp.Host, "the state of "+p.name+" is unknown: "+p.Why,
 					"Run \"journalctl -u "+unit+"\" on the host to see the log of the container runtime")
 			}
 		}
@@ -70,9 +72,9 @@ func (v *statusData) addAPIFindings(f *findingList, s Status) {
 }
 
 // addManifestFindings reports stray files in the static Pod manifest directory.
-func (v *statusData) addManifestFindings(f *findingList) {
-	for _, h := range v.cluster.CoreHosts() {
-		for _, p := range v.staticPods(h.Name) {
+func (c *checker) addManifestFindings() {
+	for _, h := range c.cluster.CoreHosts() {
+		for _, p := range c.staticPods(h.Name) {
 			file := path.Join(staticpod.Dir, p.File)
 			switch {
 			case p.Copy:
@@ -80,14 +82,15 @@ func (v *statusData) addManifestFindings(f *findingList) {
 					"file in that directory, regardless of its extension, and alternates between the two",
 					file, p.Name, staticpod.Dir, p.Name)
 				if p.Ours {
-					f.failWithKind(plan.KindManifest, h.Name, message,
+					c.failWith(h.Name, condition.New(condition.DuplicateManifest, p.Name, message),
 						"Run \"kubewright apply\" to move it out of that directory")
 				} else {
-					f.warn(h.Name, message, "Move it out of that directory")
+					c.warn(condition.StrayManifest, h.Name, message, "Move it out of that directory")
 				}
 			case p.None:
-				f.warn(h.Name, file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+
-					"and cannot parse this one",
+				c.warn(condition.StrayManifest, h.Name,
+					file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+
+						"and cannot parse this one",
 					"Move it out of that directory unless it is needed there")
 			}
 		}
@@ -104,35 +107,28 @@ type ControlPlaneStatus struct {
 
 // ProgramStatus describes the state of one control plane component.
 type ProgramStatus struct {
-	State   Health `json:"state"`
-	Why     string `json:"why,omitempty"`
+	Result
 	Version string `json:"version,omitempty"` // the image tag
 }
 
 // program returns the status of a control plane component, based on its static Pod.
 func (v *statusData) program(host, name string) ProgramStatus {
 	if why := v.unreachable(host); why != "" {
-		return ProgramStatus{State: Unknown, Why: why}
+		return ProgramStatus{Result: unknownResult(why)}
 	}
 	var pods []staticpod.Found
 	if why := v.found[host].Get(staticpod.Report{}.ID(), &pods); why != "" {
-		return ProgramStatus{State: Unknown, Why: why}
+		return ProgramStatus{Result: unknownResult(why)}
 	}
 	for _, p := range pods {
 		if p.Name != name || p.Copy {
 			continue
 		}
-		s := ProgramStatus{State: Healthy, Version: upgrade.Tag(p.Image)}
-		if why := cmp.Or(p.Unhealthy.Message,
-			v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()].Message); why != "" {
-			s.State, s.Why = Unhealthy, why
-		}
-		return s
+		fault := cmp.Or(p.Unhealthy, v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()])
+		return ProgramStatus{resultOf(fault), upgrade.Tag(p.Image)}
 	}
-	return ProgramStatus{State: Unhealthy, Why: noManifest}
+	return ProgramStatus{Result: unhealthyResult(condition.NotFound, "its manifest is missing from "+staticpod.Dir)}
 }
-
-const noManifest = "its manifest is missing from /etc/kubernetes/manifests"
 
 func (v *statusData) controlPlanes() []ControlPlaneStatus {
 	list := []ControlPlaneStatus{}
@@ -144,10 +140,10 @@ func (v *statusData) controlPlanes() []ControlPlaneStatus {
 		ready := v.hosts[h.Name].Kubernetes.API
 		switch {
 		case s.APIServer.State == Healthy && !ready:
-			s.APIServer.State, s.APIServer.Why = Unhealthy, "running but not ready (/readyz)"
+			s.APIServer.Result = unhealthyResult(condition.NotReady, "running but not ready (/readyz)")
 		case s.APIServer.State == Unknown && ready && v.unreachable(h.Name) == "":
 			// The API server is ready, even though the container runtime did not report its state.
-			s.APIServer.State, s.APIServer.Why = Healthy, ""
+			s.APIServer.Result = Result{State: Healthy}
 		}
 		list = append(list, s)
 	}

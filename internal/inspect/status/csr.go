@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -24,21 +25,21 @@ const (
 )
 
 // addCSRFindings reports pending certificate signing requests of kubelets.
-func (v *statusData) addCSRFindings(f *findingList, requests []kubeapi.RequestFound) {
-	sans := cluster.SANsOf(v.cluster)
+func (c *checker) addCSRFindings(requests []kubeapi.RequestFound) {
+	sans := cluster.SANsOf(c.cluster)
 	// report each reason once per host: a kubelet creates a new request every 15 minutes
 	said := map[string]bool{}
 	for _, r := range requests {
 		host := strings.TrimPrefix(r.User, "system:node:")
 		pending := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
 			r.Name, r.Signer, r.Since.Format(time.RFC3339))
-		switch why, remedy := v.whyPending(r, sans); {
+		switch why, remedy := c.whyPending(r, sans); {
 		case said[host+why]:
 		case why != "":
 			said[host+why] = true
-			f.warn(host, pending+": "+why, remedy)
-		case (r.Signer == servingSigner || r.Signer == clientSigner) && v.now.Sub(r.Since) >= maxPendingTime:
-			f.warn(host, pending,
+			c.warn(condition.CSRPending, host, pending+": "+why, remedy)
+		case (r.Signer == servingSigner || r.Signer == clientSigner) && c.now.Sub(r.Since) >= maxPendingTime:
+			c.warn(condition.CSRPending, host, pending,
 				"Check \"kubectl -n kube-system logs deployment/kubewright-approver\" for why it is not approved. "+
 					"Additional names and addresses of a host belong in its kubeletSANs. If the request is "+
 					"legitimate, run \"kubectl certificate approve "+r.Name+"\"")

@@ -1,64 +1,67 @@
 package status
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-func (v *statusData) addEndpointFindings(f *findingList, s Status) {
-	noQuorum := v.apiHost == "" && s.Etcd.Quorum == Unhealthy
-	for _, b := range s.Endpoint.Balancers {
+func (c *checker) addEndpointFindings() {
+	e := c.parts.Endpoint
+	noQuorum := c.apiHost == "" && c.parts.Etcd.Quorum == Unhealthy
+	for _, b := range e.Balancers {
 		if b.State != Unhealthy {
 			continue
 		}
-		message := "the API endpoint " + s.Endpoint.Address + " is unreachable through this host's load balancer: "
-		if v.cluster.HoldsVIP(*v.cluster.Host(b.Host)) {
-			message = "this host cannot hold the virtual IP (VIP) of the API, " + s.Endpoint.Public + ": "
+		message := "the API endpoint " + e.Address + " is unreachable through this host's load balancer: "
+		if c.cluster.HoldsVIP(*c.cluster.Host(b.Host)) {
+			message = "this host cannot hold the virtual IP (VIP) of the API, " + e.Public + ": "
 		}
-		remedy := v.probeRemedy(b.Host, loadbalancer.Probes(v.cluster, *v.cluster.Host(b.Host))...)
+		remedy := c.probeRemedy(b.Host, loadbalancer.Probes(c.cluster, *c.cluster.Host(b.Host))...)
 		if noQuorum {
 			remedy = quorumFirst
 		}
-		f.fail(b.Host, message+b.Why, remedy)
+		c.failWith(b.Host, b.fault.Prefixed(message), remedy)
 	}
-	if s.Endpoint.Kind == v1alpha1.KeepalivedEndpoint {
-		v.addVIPFindings(f, s.Endpoint)
+	if e.Kind == v1alpha1.KeepalivedEndpoint {
+		c.addVIPFindings(e)
 	}
-	for _, p := range s.Endpoint.Paths {
+	for _, p := range e.Paths {
 		if p.State != Unhealthy {
 			continue
 		}
 		remedy := "Fix the problems reported for the VRRP hosts; \"journalctl -u " + loadbalancer.AddressUnit +
 			"\" on those hosts shows which one holds the VIP"
-		if s.Endpoint.Kind == v1alpha1.ExternalEndpoint {
+		if e.Kind == v1alpha1.ExternalEndpoint {
 			remedy = "Check that your external load balancer is running and has the control planes as backends; " +
 				"\"kubewright endpoint config\" prints a configuration for it"
 		}
 		if noQuorum {
 			remedy = quorumFirst
 		}
-		f.fail(p.Host, "the API endpoint "+s.Endpoint.Public+" is unreachable from this host: "+
-			strings.TrimPrefix(p.Why, s.Endpoint.Public+": "), remedy)
+		p.Why = strings.TrimPrefix(p.Why, e.Public+": ")
+		c.failWith(p.Host, p.about(e.Public, "the API endpoint "+e.Public+" is unreachable from this host: "), remedy)
 	}
 }
 
 // addVIPFindings reports a virtual IP that has no holder or several. Hosts are not queried at the same instant, so the
 // VIP may simply have moved in between.
-func (v *statusData) addVIPFindings(f *findingList, e EndpointStatus) {
-	unreachable := func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" }
+func (c *checker) addVIPFindings(e EndpointStatus) {
+	unreachable := func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" }
 	switch {
 	case len(e.Holders) > 1:
-		f.fail("", strings.Join(e.Holders, ", ")+" hold the virtual IP (VIP) of the API, "+
+		c.fail(condition.VIPDuplicated, "", strings.Join(e.Holders, ", ")+" hold the virtual IP (VIP) of the API, "+
 			e.Public+", at the same time",
 			"If this persists, the hosts are not receiving each other's VRRP advertisements: allow IP protocol 112 "+
 				"between them")
-	case len(e.Holders) == 0 && !slices.ContainsFunc(v.cluster.VRRPHosts(), unreachable):
-		f.fail("", "no host holds the virtual IP (VIP) of the API, "+e.Public,
+	case len(e.Holders) == 0 && !slices.ContainsFunc(c.cluster.VRRPHosts(), unreachable):
+		c.fail(condition.VIPUnassigned, "", "no host holds the virtual IP (VIP) of the API, "+e.Public,
 			"A host takes the VIP once an API server responds through its load balancer; \"journalctl -u "+
 				loadbalancer.AddressUnit+"\" on the VRRP hosts shows what they are waiting for")
 	}
@@ -82,9 +85,8 @@ type EndpointStatus struct {
 
 // BalancerStatus describes the load balancer on a host. It is healthy if an API server responds through it.
 type BalancerStatus struct {
-	Host  string `json:"host"`
-	State Health `json:"state"`
-	Why   string `json:"why,omitempty"`
+	Host string `json:"host"`
+	Result
 }
 
 func (v *statusData) endpoint() EndpointStatus {
@@ -115,16 +117,12 @@ func (v *statusData) holdsVIP(h v1alpha1.Host) bool {
 
 // probed combines probe results from a host. The result is healthy if all the given probes passed.
 func (v *statusData) probed(host string, probes ...resource.Probe) BalancerStatus {
-	b := BalancerStatus{Host: host, State: Healthy}
 	if why := v.unreachable(host); why != "" {
-		b.State, b.Why = Unknown, why
-		return b
+		return BalancerStatus{host, unknownResult(why)}
 	}
+	var first condition.Condition
 	for _, p := range probes {
-		if why := v.unhealthy[host][p.ID().String()].Message; why != "" {
-			b.State, b.Why = Unhealthy, why
-			return b
-		}
+		first = cmp.Or(first, v.unhealthy[host][p.ID().String()])
 	}
-	return b
+	return BalancerStatus{host, resultOf(first)}
 }

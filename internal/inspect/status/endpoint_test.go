@@ -18,18 +18,19 @@ const vipEndpoint = "{kind: keepalived, address: 10.0.0.10}"
 
 func TestStatusOfAnExternalEndpoint(t *testing.T) {
 	const way = "http-answers 10.0.0.10:6443"
+	well, lost := Result{State: Healthy}, condition.Condition{Message: "no route to host"}
 	for _, c := range []struct {
 		name, endpoint string
 		unhealthy      map[string]condition.Set
 		ways           []BalancerStatus
 		balancers      int
 	}{
-		{"well", external, nil, []BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Healthy}}, 0},
-		{"unreachable from one host", external, map[string]condition.Set{"w2": {way: {Message: "no route to host"}}},
-			[]BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Unhealthy, Why: "no route to host"}}, 0},
+		{"well", external, nil, []BalancerStatus{{"w1", well}, {"w2", well}}, 0},
+		{"unreachable from one host", external, map[string]condition.Set{"w2": {way: lost}},
+			[]BalancerStatus{{"w1", well}, {"w2", Result{State: Unhealthy, Why: "no route to host", fault: lost}}}, 0},
 		{"only for users", "{kind: external, address: 10.0.0.10, local: true}", nil,
 			[]BalancerStatus{
-				{Host: "cp1", State: Healthy}, {Host: "cp2", State: Healthy}, {Host: "cp3", State: Healthy}}, 2},
+				{"cp1", well}, {"cp2", well}, {"cp3", well}}, 2},
 		{"none", "{}", nil, nil, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -80,8 +81,8 @@ func TestVRRPHosts(t *testing.T) {
 				e.Public != "10.0.0.10:6443" {
 				t.Errorf("got %+v", e)
 			}
-			f := &findingList{}
-			v.addVIPFindings(f, e)
+			f := checker{statusData: &v}
+			f.addVIPFindings(e)
 			if c.wrong == "" && len(f.list) > 0 || c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong ||
 				f.list[0].Remedy == "") {
 				t.Errorf("got findings %+v", f.list)

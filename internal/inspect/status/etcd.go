@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // noQuorum explains how a lost etcd quorum affects the API server.
@@ -19,10 +19,29 @@ const noQuorum = ". Without a quorum the API server rejects writes and may not r
 // quota names the etcd database size limit in messages.
 const quota = "its quota; etcd rejects writes once the quota is reached"
 
-func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
+func (c *checker) addEtcdFindings() {
+	if c.parts.Etcd.External {
+		c.addExternalEtcdFindings(c.parts.Etcd)
+	} else {
+		c.addMainEtcdFindings(c.parts.Etcd)
+	}
+	if e := c.parts.EtcdEvents; e != nil {
+		c.addEventsEtcdFindings(*e)
+	}
+}
+
+func alarmReason(alarm string) condition.Reason {
+	if alarm == "NOSPACE" {
+		return condition.DatabaseFull
+	}
+	return condition.EtcdAlarm
+}
+
+func (c *checker) addMainEtcdFindings(e EtcdStatus) {
+	main := c.cluster.MainEtcd()
 	switch e.Quorum {
 	case Unhealthy:
-		f.fail("", "etcd: "+e.Text()+noQuorum,
+		c.failWith("", condition.New(condition.NoQuorum, main.Name, "etcd: "+e.Text()+noQuorum),
 			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
 				"Do not delete their data: it is the only copy. If most members are permanently lost, run "+
 				"\"kubewright etcd recover --from HOST\"")
@@ -32,31 +51,31 @@ func (v *statusData) addEtcdFindings(f *findingList, e EtcdStatus) {
 			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover " +
 				"--from HOST\""
 		}
-		f.fail("", "etcd: "+e.Text(), remedy)
+		c.failWith("", condition.New(condition.QuorumUnknown, main.Name, "etcd: "+e.Text()), remedy)
 	}
-	main := v.cluster.MainEtcd()
 	commands := " " + freeSpace(main, e) // shown only once, since the commands cover all etcd members
 	for _, m := range e.Members {
 		switch {
-		case v.unreachable(m.Host) != "": // the unreachable host is already reported
+		case c.unreachable(m.Host) != "": // the unreachable host is already reported
 		case m.State == Unknown:
-			f.fail(m.Host, "the state of the etcd member is unknown: "+m.Why, applyRepairs)
+			c.failWith(m.Host, m.about(main.Name, "the state of the etcd member is unknown: "), applyRepairs)
 		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // the member is waiting for a quorum
 		case m.State == Unhealthy:
-			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, v.podRemedy(m.Host, main.Name))
+			c.failWith(m.Host, m.about(main.Name, "the etcd member is unhealthy: "), c.podRemedy(m.Host, main.Name))
 		case m.nearlyFull():
-			f.warn(m.Host, fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
+			c.warn(condition.DatabaseNearlyFull, m.Host,
+				fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
 				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the "+
 					"cluster file."+commands)
 			commands = ""
 		}
 	}
 	for _, a := range e.Alarms {
-		message, kind := "etcd has raised the alarm "+a, plan.Kind("")
+		message := "etcd has raised the alarm " + a
 		if a == "NOSPACE" {
-			message, kind = "etcd is full and rejects writes (alarm NOSPACE)", plan.KindFull
+			message = "etcd is full and rejects writes (alarm NOSPACE)"
 		}
-		f.failWithKind(kind, "", message, alarmRemedy(main, e))
+		c.fail(alarmReason(a), "", message, alarmRemedy(main, e))
 	}
 }
 
@@ -84,8 +103,8 @@ func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 }
 
 // addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
-func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
-	commands := etcdcomponent.ExternalRemedy(v.cluster.Etcd.External, e.Alarms)
+func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
+	commands := etcdcomponent.ExternalRemedy(c.cluster.Etcd.External, e.Alarms)
 	// shown only once, since the commands cover all etcd members
 	nearlyFull := "Find out what fills the database. " + commands
 	if len(e.Alarms) > 0 {
@@ -93,21 +112,22 @@ func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 	}
 	switch e.Quorum {
 	case Unhealthy:
-		f.fail("", "etcd: "+e.Text()+noQuorum, "Repair the external etcd, or the network path to it from the "+
-			"control planes; etcd.external in the cluster file lists its endpoints")
+		c.fail(condition.NoQuorum, "", "etcd: "+e.Text()+noQuorum,
+			"Repair the external etcd, or the network path to it from the "+
+				"control planes; etcd.external in the cluster file lists its endpoints")
 	case Unknown:
-		f.fail("", "etcd: "+e.Text(), "Bring the unreachable control planes back")
+		c.fail(condition.StateUnknown, "", "etcd: "+e.Text(), "Bring the unreachable control planes back")
 	}
 	for _, m := range e.Members {
-		unhealthy := fmt.Sprintf("external etcd is unhealthy at %s, %s", m.Host, m.Why)
+		unhealthy := m.about(m.Host, "external etcd is unhealthy at "+m.Host+", ")
 		switch {
 		case m.State == Unhealthy && e.Quorum == Healthy:
-			f.fail("", unhealthy,
+			c.failWith("", unhealthy,
 				"Repair this member or the network path to it; meanwhile the API servers use the other endpoints")
 		case m.State == Unhealthy:
-			f.fail("", unhealthy, "Check the log of this member on the machine that runs it")
+			c.failWith("", unhealthy, "Check the log of this member on the machine that runs it")
 		case m.nearlyFull():
-			f.warn("",
+			c.warn(condition.DatabaseNearlyFull, "",
 				fmt.Sprintf("the database of the external etcd at %s has reached %d%% of %s",
 					m.Host, m.Size*100/m.Quota, quota),
 				nearlyFull)
@@ -115,37 +135,40 @@ func (v *statusData) addExternalEtcdFindings(f *findingList, e EtcdStatus) {
 		}
 	}
 	for _, a := range e.Alarms {
-		f.fail("", "external etcd has raised the alarm "+a, commands)
+		c.fail(alarmReason(a), "", "external etcd has raised the alarm "+a, commands)
 	}
 }
 
 // addEventsEtcdFindings reports problems of the separate etcd cluster that stores Events. The API keeps working without
 // it.
-func (v *statusData) addEventsEtcdFindings(f *findingList, e EtcdStatus) {
-	of := v.cluster.EventsEtcd()
+func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
+	of := c.cluster.EventsEtcd()
 	switch e.Quorum {
 	case Unhealthy:
-		f.fail("", "etcd for events: "+e.Text()+". Without a quorum no events are stored. Everything else keeps "+
-			"working, but a restarted API server starts only if a member of this etcd responds",
+		message := "etcd for events: " + e.Text() + ". Without a quorum no events are stored. Everything else keeps " +
+			"working, but a restarted API server starts only if a member of this etcd responds"
+		c.failWith("", condition.New(condition.NoQuorum, of.Name, message),
 			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
 				"If most members are permanently lost, run \"kubewright etcd recover --events --from HOST\", or "+
 				"remove etcd.events from the cluster file and apply; only events are lost")
 	case Unknown:
-		f.fail("", "etcd for events: "+e.Text(), "Bring the unreachable hosts back")
+		c.failWith("", condition.New(condition.QuorumUnknown, of.Name, "etcd for events: "+e.Text()),
+			"Bring the unreachable hosts back")
 	}
 	for _, m := range e.Members {
 		switch {
-		case v.unreachable(m.Host) != "": // the unreachable host is already reported
+		case c.unreachable(m.Host) != "": // the unreachable host is already reported
 		case m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy):
-			f.fail(m.Host, "the member of the etcd for events is unhealthy: "+m.Why, v.podRemedy(m.Host, of.Name))
+			c.failWith(m.Host, m.about(of.Name, "the member of the etcd for events is unhealthy: "),
+				c.podRemedy(m.Host, of.Name))
 		case m.State == Healthy && m.nearlyFull():
-			f.warn(m.Host,
+			c.warn(condition.DatabaseNearlyFull, m.Host,
 				fmt.Sprintf("the database of the etcd for events has reached %d%% of %s", m.Size*100/m.Quota, quota),
 				"Find out what creates so many events, or raise etcd.quota in the cluster file")
 		}
 	}
 	for _, a := range e.Alarms {
-		f.fail("", "etcd for events has raised the alarm "+a, alarmRemedy(of, e))
+		c.fail(alarmReason(a), "", "etcd for events has raised the alarm "+a, alarmRemedy(of, e))
 	}
 }
 
@@ -167,9 +190,8 @@ type EtcdStatus struct {
 
 // MemberStatus describes the state of an etcd member on a host, or at an endpoint of an external etcd.
 type MemberStatus struct {
-	Host    string `json:"host"` // the endpoint, for an external etcd
-	State   Health `json:"state"`
-	Why     string `json:"why,omitempty"`
+	Host string `json:"host"` // the endpoint, for an external etcd
+	Result
 	ID      string `json:"id,omitempty"`
 	Version string `json:"version,omitempty"`
 	Leader  bool   `json:"leader,omitempty"`
@@ -187,27 +209,29 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 	s := EtcdStatus{Members: []MemberStatus{}, Quorum: Unknown, Voters: len(e.Hosts)}
 	unhealthy := 0
 	for _, h := range e.Hosts {
-		m := MemberStatus{Host: h.Name, State: Unknown, Why: v.unreachable(h.Name)}
 		var said etcd.Status
-		if m.Why == "" {
-			m.Why = v.found[h.Name].Get(etcdcomponent.Report(e, h).ID(), &said)
+		why := v.unreachable(h.Name)
+		if why == "" {
+			why = v.found[h.Name].Get(etcdcomponent.Report(e, h).ID(), &said)
 		}
-		if m.Why == "" && said.ID == "" {
-			m.State, m.Why = Unhealthy, said.Unhealthy
+		m := MemberStatus{Host: h.Name, Result: unknownResult(why)}
+		if why == "" && said.ID == "" {
+			m.Result = unhealthyResult(condition.ConnectionFailed, said.Unhealthy)
 			if p := v.program(h.Name, e.Name); p.State == Unhealthy {
-				m.Why = p.Why // the static Pod's problem is more informative than a connection error
+				m.Result = p.Result // the static Pod's problem is more informative than a connection error
 			}
 		}
 		if said.ID != "" {
-			m.State, m.Why = Healthy, ""
+			m.Result = Result{State: Healthy}
 			m.ID, m.Version, m.Learner, m.Size, m.Quota = said.ID, said.Version, said.Learner, said.Size, said.Quota
 			m.Leader = said.Leader == said.ID
 			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, said.Alarms...))))
 			switch {
 			case said.Leader == "":
-				m.State, m.Why = Unhealthy, "the member has no leader, so it is not part of a quorum"
+				m.Result = unhealthyResult(condition.NoQuorum,
+					"the member has no leader, so it is not part of a quorum")
 			case said.Unhealthy != "":
-				m.State, m.Why = Unhealthy, said.Unhealthy
+				m.Result = unhealthyResult(condition.NotReady, said.Unhealthy)
 			}
 			// A member of the quorum has the most reliable etcd member list. A learner returns no list.
 			if s.Quorum != Healthy && !said.Learner {
@@ -237,6 +261,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 	endpoints := v.cluster.Etcd.External.Endpoints
 	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(endpoints)}
 	said, unhealthy, queryError := map[string]etcd.Server{}, map[string][]string{}, ""
+	clients := map[string][]string{} // by endpoint, the hosts that find it unhealthy
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		var servers []etcd.Server
 		why := v.unreachable(h.Name)
@@ -252,6 +277,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 			}
 			if one.Unhealthy != "" {
 				unhealthy[one.URL] = append(unhealthy[one.URL], h.Name+": "+one.Unhealthy)
+				clients[one.URL] = append(clients[one.URL], h.Name)
 			} else {
 				s.Quorum = Healthy
 			}
@@ -261,14 +287,15 @@ func (v *statusData) externalEtcd() EtcdStatus {
 	for _, url := range endpoints {
 		one, is := said[url]
 		m := MemberStatus{
-			Host: url, State: Healthy, ID: one.ID, Version: one.Version, Leader: one.ID != "" && one.ID == one.Leader,
-			Size: one.Size, Quota: one.Quota,
+			Host: url, Result: Result{State: Healthy}, ID: one.ID, Version: one.Version,
+			Leader: one.ID != "" && one.ID == one.Leader, Size: one.Size, Quota: one.Quota,
 		}
 		switch {
 		case !is:
-			m.State, m.Why = Unknown, queryError
+			m.Result = unknownResult(queryError)
 		case len(unhealthy[url]) > 0:
-			m.State, m.Why = Unhealthy, "queried from "+strings.Join(unhealthy[url], "; from ")
+			m.Result = unhealthyResult(condition.NotReady, "queried from "+strings.Join(unhealthy[url], "; from "))
+			m.fault = m.fault.WithPeers(clients[url]...)
 		default:
 			s.Healthy++
 		}

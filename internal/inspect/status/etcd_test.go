@@ -100,8 +100,8 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		if !s.External || !strings.Contains(s.Text(), c.text) || len(s.Members) != 2 {
 			t.Errorf("%s: got %+v: %q; want %q", name, s, s.Text(), c.text)
 		}
-		f := &findingList{}
-		w.addExternalEtcdFindings(f, s)
+		f := checker{statusData: &w.statusData}
+		f.addExternalEtcdFindings(s)
 		same := len(f.list) == len(c.want)
 		for i := range min(len(f.list), len(c.want)) {
 			same = same && strings.Contains(f.list[i].Message, c.want[i])

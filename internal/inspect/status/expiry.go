@@ -5,52 +5,54 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
 // addCertificateFindings adds one finding per host and kind of certificate, not one per certificate.
-func (v *statusData) addCertificateFindings(f *findingList, s Status) {
-	for _, h := range v.cluster.Hosts {
-		why := v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
-		if why != "" && v.unreachable(h.Name) == "" {
-			f.fail(h.Name, "cannot read the certificates: "+why,
+func (c *checker) addCertificateFindings() {
+	for _, h := range c.cluster.Hosts {
+		why := c.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
+		if why != "" && c.unreachable(h.Name) == "" {
+			c.fail(condition.NotChecked, h.Name, "cannot read the certificates: "+why,
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
 		}
 		for _, kind := range []struct {
 			is     func(CertificateStatus) bool
 			remedy string
 		}{
-			{func(c CertificateStatus) bool { return c.CA },
+			{func(cert CertificateStatus) bool { return cert.CA },
 				"Run \"kubewright certificates rotate --ca NAME\" to replace a CA"},
-			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, kubeletDir) },
+			{func(cert CertificateStatus) bool { return !cert.CA && strings.HasPrefix(cert.Path, kubeletDir) },
 				"Kubelets renew their own certificates. \"journalctl -u kubelet\" on the host shows why this one " +
 					"does not, and \"kubectl get csr\" shows whether its request is pending"},
-			{func(c CertificateStatus) bool { return c.Path == credential.ExternalEtcdClient },
+			{func(cert CertificateStatus) bool { return cert.Path == credential.ExternalEtcdClient },
 				"Replace the file in etcd.external.certificate with a new certificate, then apply"},
-			{func(c CertificateStatus) bool {
-				return !c.CA && !strings.HasPrefix(c.Path, kubeletDir) && c.Path != credential.ExternalEtcdClient
+			{func(cert CertificateStatus) bool {
+				return !cert.CA && !strings.HasPrefix(cert.Path, kubeletDir) &&
+					cert.Path != credential.ExternalEtcdClient
 			},
 				"Run \"kubewright apply\" to renew them"},
 		} {
 			var over, soon []string
-			for _, c := range s.Certificates {
+			for _, cert := range c.parts.Certificates {
 				switch {
-				case c.Host != h.Name || !kind.is(c):
-				case c.Problem != "":
-					over = append(over, c.Path+": "+c.Problem)
-				case c.State == Unhealthy:
-					over = append(over, path.Base(c.Path)+" expired on "+c.Until.Format(time.DateOnly))
-				case c.Near:
-					soon = append(soon, path.Base(c.Path)+" on "+c.Until.Format(time.DateOnly))
+				case cert.Host != h.Name || !kind.is(cert):
+				case cert.Problem != "":
+					over = append(over, cert.Path+": "+cert.Problem)
+				case cert.State == Unhealthy:
+					over = append(over, path.Base(cert.Path)+" expired on "+cert.Until.Format(time.DateOnly))
+				case cert.Near:
+					soon = append(soon, path.Base(cert.Path)+" on "+cert.Until.Format(time.DateOnly))
 				}
 			}
 			if len(over) > 0 {
 				message := "certificates are expired or invalid: " + strings.Join(over, ", ")
-				f.failWithKind(plan.KindCertificate, h.Name, message, kind.remedy)
+				c.fail(condition.CertificateExpired, h.Name, message, kind.remedy)
 			}
 			if len(soon) > 0 {
-				f.warn(h.Name, "certificates expire soon: "+strings.Join(soon, ", "), kind.remedy)
+				c.warn(condition.CertificateExpiring, h.Name, "certificates expire soon: "+strings.Join(soon, ", "),
+					kind.remedy)
 			}
 		}
 	}

@@ -4,11 +4,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
-	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -16,83 +16,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// findings returns the errors and then the warnings, each with its remedy. Causes come before their effects. It
-// includes the findings of runChecks, and has no side effects.
-func (v *statusData) findings(s Status, checked []plan.Finding) []plan.Finding {
-	f := &findingList{list: []plan.Finding{}}
-	v.addUnreachableFindings(f)
-	f.problems(mounts.Findings(v.cluster, v.hosts))
-	if !v.hasCluster() {
-		v.addNoClusterFinding(f)
-		return f.sorted()
-	}
-	if interrupted := preflight.InterruptedRestore(v.cluster, v.hosts); len(interrupted) > 0 {
-		f.problems(interrupted) // all other problems are consequences of the restore
-		return f.sorted()
-	}
-	if v.bootstrapped() {
-		_, problems := inventory.Identify(v.cluster, v.hosts, "")
-		f.problems(problems)
-		f.problems(etcd.ExternalGuard(v.cluster, v.hosts))
-		for _, e := range v.cluster.EtcdClusters() {
-			f.problems(etcd.Guard(v.cluster, e, v.hosts))
-		}
-	}
-	f.problems(controlplane.GuardEncryption(v.cluster, v.hosts))
-	if s.Etcd.External {
-		v.addExternalEtcdFindings(f, s.Etcd)
-	} else {
-		v.addEtcdFindings(f, s.Etcd)
-	}
-	if s.EtcdEvents != nil {
-		v.addEventsEtcdFindings(f, *s.EtcdEvents)
-	}
-	v.addAPIFindings(f, s)
-	v.addStaleDataFindings(f)
-	v.addManifestFindings(f)
-	v.addProbeFindings(f)
-	v.addAuditFindings(f)
-	s = v.addPrerequisiteFindings(f, s)
-	f.problems(preflight.UnfinishedReboot(v.cluster, v.hosts))
-	v.addNodeFindings(f, s)
-	v.addEndpointFindings(f, s)
-	v.addSchedulableFinding(f)
-	f.list = append(f.list, checked...)
-	v.addAddonFindings(f, s)
-	v.addForwardingFindings(f)
-	v.addPodNetworkFindings(f, s.PodNetwork)
-	f.problems(preflight.Unenforced(v.cluster.Network, v.probes.targets))
-	v.addBackupFindings(f, s.Backups)
-	v.addUpgradeFindings(f)
-	v.addKeyFindings(f)
-	addVersionFindings(f, s)
-	v.addCertificateFindings(f, s)
-	v.addNodeStateFindings(f)
-	v.addLoadBalancerFindings(f)
-	v.addApplicationFindings(f, s.Applications)
-	return f.sorted()
-}
-
 // findingList collects findings.
 type findingList struct{ list []plan.Finding }
 
-func (f *findingList) fail(host, message, remedy string) { f.failWithKind("", host, message, remedy) }
-
-// failWithKind adds an error finding with a kind, which diagnosis rules use to recognize it.
-func (f *findingList) failWithKind(kind plan.Kind, host, message, remedy string) {
-	one := plan.Finding{Severity: plan.SeverityError, Kind: kind, Host: host, Message: message, Remedy: remedy}
-	f.list = append(f.list, one)
+// fail adds an error. The host is empty if the error concerns the whole cluster.
+func (f *findingList) fail(reason condition.Reason, host, message, remedy string) {
+	f.failWith(host, condition.New(reason, "", message), remedy)
 }
 
-func (f *findingList) warn(host, message, remedy string) { f.warnWithKind("", host, message, remedy) }
-
-func (f *findingList) warnWithKind(kind plan.Kind, host, message, remedy string) {
-	one := plan.Finding{Severity: plan.SeverityWarning, Kind: kind, Host: host, Message: message, Remedy: remedy}
-	f.list = append(f.list, one)
+// warn adds a warning, which leaves the cluster healthy.
+func (f *findingList) warn(reason condition.Reason, host, message, remedy string) {
+	f.warnWith(host, condition.New(reason, "", message), remedy)
 }
 
-// problems adds the findings of a plan that need the user's attention.
-func (f *findingList) problems(list []plan.Finding) {
+// failWith is like fail for a condition that comes from a probe, or that has a subject or peers.
+func (f *findingList) failWith(host string, c condition.Condition, remedy string) {
+	f.list = append(f.list, plan.NewFinding(plan.SeverityError, host, c, remedy))
+}
+
+func (f *findingList) warnWith(host string, c condition.Condition, remedy string) {
+	f.list = append(f.list, plan.NewFinding(plan.SeverityWarning, host, c, remedy))
+}
+
+// add adds the findings of a plan that need the user's attention.
+func (f *findingList) add(list ...plan.Finding) {
 	for _, p := range list {
 		if p = p.Judged(); p.Severity != "" {
 			f.list = append(f.list, p)
@@ -113,10 +60,10 @@ func (f *findingList) sorted() []plan.Finding {
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
 // addUnreachableFindings reports the hosts whose state could not be read.
-func (v *statusData) addUnreachableFindings(f *findingList) {
-	for _, h := range v.cluster.Hosts {
-		if why := v.unreachable(h.Name); why != "" {
-			f.fail(h.Name, why,
+func (c *checker) addUnreachableFindings() {
+	for _, h := range c.cluster.Hosts {
+		if why := c.unreachable(h.Name); why != "" {
+			c.fail(condition.HostUnreachable, h.Name, why,
 				"Check that the host is running and reachable over SSH. Its services may still be healthy")
 		}
 	}
@@ -143,37 +90,59 @@ func (v *statusData) bootstrapped() bool {
 	return false
 }
 
-func (v *statusData) addNoClusterFinding(f *findingList) {
-	if len(v.missing) > 0 || len(v.hosts) == 0 {
-		f.fail("", "no reachable host belongs to a cluster, and the state of the unreachable hosts is unknown",
+// addClusterFindings reports a cluster that does not exist or is half restored. Either explains all later findings.
+func (c *checker) addClusterFindings() {
+	switch interrupted := preflight.InterruptedRestore(c.cluster, c.hosts); {
+	case !c.hasCluster() && (len(c.missing) > 0 || len(c.hosts) == 0):
+		c.fail(condition.StateUnknown, "",
+			"no reachable host belongs to a cluster, and the state of the unreachable hosts is unknown",
 			"Bring the unreachable hosts back, then run the command again")
+	case !c.hasCluster():
+		c.fail(condition.NoCluster, "", "there is no cluster on these hosts yet",
+			"Run \"kubewright apply\" to create it")
+	case len(interrupted) > 0:
+		c.add(interrupted...)
+	default:
 		return
 	}
-	f.fail("", "there is no cluster on these hosts yet", "Run \"kubewright apply\" to create it")
+	c.conclusive = c.sorted()
+}
+
+// addGuardFindings reports the inconsistencies between hosts that would also block an apply.
+func (c *checker) addGuardFindings() {
+	if c.bootstrapped() {
+		_, problems := inventory.Identify(c.cluster, c.hosts, "")
+		c.add(problems...)
+		c.add(etcd.ExternalGuard(c.cluster, c.hosts)...)
+		for _, e := range c.cluster.EtcdClusters() {
+			c.add(etcd.Guard(c.cluster, e, c.hosts)...)
+		}
+	}
+	c.add(controlplane.GuardEncryption(c.cluster, c.hosts)...)
 }
 
 // addProbeFindings reports the first failing probe of each component on each host. Later probes fail as a consequence.
-func (v *statusData) addProbeFindings(f *findingList) {
-	for _, h := range v.cluster.Hosts {
-		failed := maps.Clone(v.unhealthy[h.Name])
+func (c *checker) addProbeFindings() {
+	for _, h := range c.cluster.Hosts {
+		failed := maps.Clone(c.unhealthy[h.Name])
 		if len(failed) == 0 {
 			continue
 		}
 		_, elsewhere := component.List{loadbalancer.Component(), network.Component(),
-			controlplane.Component()}.Health(v.cluster, h)
+			controlplane.Component()}.Health(c.cluster, h)
 		for _, p := range elsewhere { // the endpoint, node and control plane findings give more detail
 			delete(failed, p.ID().String())
 		}
-		for _, one := range v.all {
+		for _, one := range c.all {
 			if one.Probes == nil {
 				continue
 			}
-			for _, p := range one.Probes(v.cluster, h) {
-				why := failed[p.ID().String()].Message
-				if _, later := p.(systemd.Activates); later && why != "" {
-					f.warn(h.Name, why, v.probeRemedy(h.Name, p))
-				} else if why != "" {
-					f.fail(h.Name, why, v.probeRemedy(h.Name, p))
+			for _, p := range one.Probes(c.cluster, h) {
+				why := failed[p.ID().String()]
+				if _, later := p.(systemd.Activates); later && why.Failed() {
+					c.warnWith(h.Name, why, c.probeRemedy(h.Name, p))
+				} else if why.Failed() {
+					c.failWith(h.Name, why, c.probeRemedy(h.Name, p))
 					break
 				}
 			}

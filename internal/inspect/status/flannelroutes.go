@@ -1,8 +1,8 @@
 package status
 
 import (
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
@@ -22,8 +22,9 @@ func (v *statusData) addFlannelRouteFindings(f *findingList) {
 	peers := network.FlannelPeers(v.cluster, v.hosts)
 	for _, h := range v.cluster.Nodes() {
 		if v.routeCounts(h.Name).Lost(peers) {
-			f.failWithKind(plan.KindPodRoute, h.Name, "flannel's direct routes to the Pods on other nodes are "+
-				"missing; a restart of the network service removes them", restoreRoutes)
+			f.fail(condition.FlannelRoutesMissing, h.Name,
+				"flannel's direct routes to the Pods on other nodes are "+
+					"missing; a restart of the network service removes them", restoreRoutes)
 		}
 	}
 }

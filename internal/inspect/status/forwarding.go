@@ -5,10 +5,10 @@ import (
 )
 
 // addForwardingFindings reports the nodes that do not forward the packets of Pods, even if they run no Pod yet.
-func (v *statusData) addForwardingFindings(f *findingList) {
-	for _, h := range v.cluster.Hosts {
-		if finding, off := hostprep.ForwardingOff(v.cluster, h, v.hosts[h.Name]); off {
-			f.list = append(f.list, finding)
+func (c *checker) addForwardingFindings() {
+	for _, h := range c.cluster.Hosts {
+		if finding, off := hostprep.ForwardingOff(c.cluster, h, c.hosts[h.Name]); off {
+			c.add(finding)
 		}
 	}
 }

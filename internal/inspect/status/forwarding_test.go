@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/inspecttest"
 )
 
@@ -18,7 +17,7 @@ func TestForwardingOff(t *testing.T) {
 	w.hosts["w1"] = f
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget, APITarget}, "w2": {PodTarget, DNSTarget}})
 	s := w.look()
-	if s.Healthy || s.Findings[0].Kind != plan.KindForwarding ||
+	if s.Healthy || s.Findings[0].Kind != "forwarding" ||
 		!strings.Contains(s.Findings[0].Message, "/etc/sysctl.conf:69") {
 		t.Errorf("got %+v", s.Findings)
 	}

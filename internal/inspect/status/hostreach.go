@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -48,7 +49,7 @@ func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, f
 
 // addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits a node and IP family if a
 // probe from a Pod to that node already gives an error. A warning is not enough, because status would then succeed.
-func (v *statusData) addHostReachFindings(f *findingList, s PodNetworkStatus) {
+func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	type destination struct {
 		node string
 		ipv6 bool
@@ -57,7 +58,7 @@ func (v *statusData) addHostReachFindings(f *findingList, s PodNetworkStatus) {
 	reported := map[destination]bool{}
 	for _, n := range s.From {
 		for _, m := range n.Missed {
-			if m.Kind == PodTarget && !v.policyMayBlock(n) {
+			if m.Kind == PodTarget && !c.policyMayBlock(n) {
 				reported[destinationOf(m)] = true
 			}
 		}
@@ -65,18 +66,18 @@ func (v *statusData) addHostReachFindings(f *findingList, s PodNetworkStatus) {
 	for _, n := range s.From {
 		for _, m := range n.HostMissed {
 			if !reported[destinationOf(m)] {
-				f.list = append(f.list, v.hostReachFinding(n.Node, m))
+				c.list = append(c.list, c.hostReachFinding(n.Node, m))
 			}
 		}
 	}
 }
 
 func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding {
-	one := plan.Finding{Severity: plan.SeverityError, Host: node,
-		Message: fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
-			m.Node, m.Name, m.Address, m.Why)}
-	one.Kind, one.Remedy = v.podNetworkCause(node, m, nil)
-	if one.Kind == plan.KindPodFirewall {
+	cause, remedy := v.podNetworkCause(node, m, nil)
+	one := m.finding(node, cause, remedy)
+	one.Message = fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
+		m.Node, m.Name, m.Address, m.Why)
+	if one.Is(condition.PacketsLost, condition.PacketsRejected) {
 		one.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
 			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
 	}

@@ -75,8 +75,8 @@ func TestHostReach(t *testing.T) {
 					found.HostReached = append(found.HostReached, r)
 				}
 			})
-			var f findingList
-			w.addPodNetworkFindings(&f, w.podNetwork())
+			f := checker{statusData: &w.statusData}
+			f.addPodNetworkFindings(w.podNetwork())
 			if c.want == "" && len(f.list) == 0 {
 				return
 			}
@@ -103,9 +103,9 @@ func TestHostFailureBesidePodFailure(t *testing.T) {
 		{"the other IP family", NodeReachStatus{Missed: to("[fd00:1::2]:53"), system: true}, 1},
 		{"the Pod's failure is only a warning", NodeReachStatus{Missed: to("10.244.4.2:53")}, 1},
 	} {
-		var f findingList
+		f := checker{statusData: &w.statusData}
 		host := NodeReachStatus{Node: "cp1", HostMissed: to("10.244.4.2:53")}
-		w.addHostReachFindings(&f, PodNetworkStatus{From: []NodeReachStatus{host, c.pod}})
+		f.addHostReachFindings(PodNetworkStatus{From: []NodeReachStatus{host, c.pod}})
 		if len(f.list) != c.want {
 			t.Errorf("%s: got %+v; want %d findings", c.name, f.list, c.want)
 		}
@@ -137,9 +137,9 @@ func TestLostDirectRoutes(t *testing.T) {
 		found.Add(podnetwork.FlannelRoutesReport{}.ID(), podnetwork.RouteCounts{{Direct: direct}}, nil)
 		w.hosts[name], w.found[name] = h, found
 	}
-	var f findingList
-	w.addNodeStateFindings(&f)
-	if len(f.list) != 1 || f.list[0].Host != "cp1" || f.list[0].Kind != plan.KindPodRoute {
+	f := checker{statusData: &w.statusData}
+	f.addNodeStateFindings()
+	if len(f.list) != 1 || f.list[0].Host != "cp1" || f.list[0].Kind != "pod-route" {
 		t.Errorf("got %+v; want a finding for cp1", f.list)
 	}
 	_, remedy := w.podNetworkCause("w1", MissedTarget{Kind: PodTarget, Node: "cp1"}, nil)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
@@ -83,24 +83,26 @@ func (v *statusData) ingress() *IngressStatus {
 }
 
 // addLoadBalancerFindings warns about Services that got no address from the pool.
-func (v *statusData) addLoadBalancerFindings(f *findingList) {
-	if !v.cluster.Addons.LoadBalancer.Enabled() || v.apiHost == "" {
+func (c *checker) addLoadBalancerFindings() {
+	if !c.cluster.Addons.LoadBalancer.Enabled() || c.apiHost == "" {
 		return
 	}
-	found, why := v.loadBalancers()
+	found, why := c.loadBalancers()
 	if why != "" {
-		f.warnWithKind(plan.KindNotChecked, "", "could not check LoadBalancer Services: "+why, "Run the command again")
+		c.warn(condition.NotChecked, "", "could not check LoadBalancer Services: "+why, "Run the command again")
 	}
 	for _, p := range found.Pending {
 		message := "LoadBalancer Service " + p.String() + " has no address"
 		if p.Why != "" {
 			message += ": " + p.Why
 		}
-		f.warn("", message, fmt.Sprintf("Check \"kubectl -n %s describe service %s\". If the pool is used up, add "+
-			"addresses to addons.loadBalancer.addresses and run \"kubewright apply\"", p.Namespace, p.Name))
+		c.warn(condition.NoExternalAddress, "", message,
+			fmt.Sprintf("Check \"kubectl -n %s describe service %s\". If the pool is used up, add "+
+				"addresses to addons.loadBalancer.addresses and run \"kubewright apply\"", p.Namespace, p.Name))
 	}
 	if more := found.Count - len(found.Pending); more > 0 {
-		f.warn("", words.Quantity(more, "more LoadBalancer Service has", "more LoadBalancer Services have")+
-			" no address", "List them with \"kubectl get services -A --field-selector spec.type=LoadBalancer\"")
+		c.warn(condition.NoExternalAddress, "",
+			words.Quantity(more, "more LoadBalancer Service has", "more LoadBalancer Services have")+
+				" no address", "List them with \"kubectl get services -A --field-selector spec.type=LoadBalancer\"")
 	}
 }

@@ -29,6 +29,6 @@ func keyStatuses(s *engine.Session) []KeyStatus {
 }
 
 // addKeyFindings reports unfinished rotations and expiring CAs.
-func (v *statusData) addKeyFindings(f *findingList) {
-	f.problems(keyring.PendingRotations(v.cluster, v.hosts, v.now))
+func (c *checker) addKeyFindings() {
+	c.add(keyring.PendingRotations(c.cluster, c.hosts, c.now)...)
 }

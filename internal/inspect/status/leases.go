@@ -8,7 +8,8 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
@@ -39,6 +40,14 @@ func (v *statusData) elections() []election {
 		v.election(controllerManager, v.cluster.ControllerManager.ExtraArgs, "workloads get no new Pods"),
 		v.election(scheduler, v.cluster.Scheduler.ExtraArgs, "no Pods are scheduled"),
 	}
+}
+
+func (v *statusData) leasesReport(api kubeapi.API) resource.Report {
+	r := kubehealth.LeasesReport{API: api}
+	for _, e := range v.elections() {
+		r.Elections = append(r.Elections, e.Election)
+	}
+	return r
 }
 
 func (v *statusData) election(component string, flags map[string]string, effect string) election {
@@ -77,7 +86,7 @@ type LeaseStatus struct {
 
 func (v *statusData) leaseStatuses() []LeaseStatus {
 	var leases []kubehealth.Lease
-	_ = v.checks.Get(kubehealth.LeasesReport{}.ID(), &leases) // runChecks reports the error
+	_ = v.checks.Get(kubehealth.LeasesReport{}.ID(), &leases) // the check of Leases reports the error
 	var list []LeaseStatus
 	for i, e := range v.elections() {
 		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}
@@ -91,10 +100,11 @@ func (v *statusData) leaseStatuses() []LeaseStatus {
 	return list
 }
 
-func (c *checker) addLeaseFindings() (unchecked string) {
+func (c *checker) addLeaseFindings() {
 	elections := c.elections()
 	if len(c.leases) != len(elections) {
-		return "the host's report is incomplete"
+		c.incomplete = "the host's report is incomplete"
+		return
 	}
 	for i, e := range elections {
 		l := c.leases[i]
@@ -103,16 +113,14 @@ func (c *checker) addLeaseFindings() (unchecked string) {
 		}
 		state := fmt.Sprintf("the Lease %s/%s %s", e.Namespace, e.Name, leaseProblem(l))
 		cause, remedy := c.leaseCause(e, l)
-		if e.guessed && cause == "" && e.runsOn != "" {
-			c.warnWithKind(plan.KindLeaderLease, "", e.component+" may have no leader: "+state,
+		if e.guessed && cause.Message == "" && e.runsOn != "" {
+			c.warn(condition.NoLeader, "", e.component+" may have no leader: "+state,
 				"If its configuration file names another Lease, also set leader-elect-resource-name in its extraArgs. "+
 					remedy)
 			continue
 		}
-		c.failWithKind(plan.KindLeaderLease, "",
-			fmt.Sprintf("%s has no leader, so %s: %s%s", e.component, e.effect, state, cause), remedy)
+		c.failWith("", cause.Prefixed(e.component+" has no leader, so "+e.effect+": "+state), remedy)
 	}
-	return ""
 }
 
 func leaseProblem(l kubehealth.Lease) string {
@@ -127,29 +135,34 @@ func leaseProblem(l kubehealth.Lease) string {
 	return fmt.Sprintf("is stale (last renewed %s ago by %s)", ageText(l.Age), l.Holder)
 }
 
-// leaseCause returns the known cause of a stale Lease as a continuation of the message, or "", and the remedy.
-func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause, remedy string) {
+// leaseCause classifies a stale Lease. The message, if any, continues a sentence with the known cause.
+func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Condition, remedy string) {
 	if r := l.Rejection; r != nil && r.Reason != condition.NotChecked {
 		if hooks := c.webhooksBehind(*r, kubehealth.RenewLeaderLeases); len(hooks) > 0 {
-			return "; updates are blocked by " + c.blame(hooks) + ": " + r.Message, webhookRemedy(hooks)
+			message := "; updates are blocked by " + c.blame(hooks) + ": " + r.Message
+			return blockedBy(hooks, condition.ElectionBlocked, e.component, message), webhookRemedy(hooks)
 		}
 		if r.Reason != condition.NoResponse {
-			return "; updates are rejected: " + r.Message,
+			return condition.New(condition.ElectionBlocked, e.component, "; updates are rejected: "+r.Message),
 				"Exempt the Lease from that admission policy, or delete its binding"
 		}
 	}
 	// The dry run is made as an administrator, whom a webhook's match conditions may exempt.
 	if hooks := c.deadWebhooks(kubehealth.RenewLeaderLeases); len(hooks) > 0 && e.runsOn != "" {
-		return "; updates may be blocked by " + c.blame(hooks), webhookRemedy(hooks)
+		message := "; updates may be blocked by " + c.blame(hooks)
+		return blockedBy(hooks, condition.ElectionBlocked, e.component, message), webhookRemedy(hooks)
 	}
 	switch {
 	case e.runsOn == "":
-		return "", "Fix the problems reported for " + e.component + " on the control planes"
+		return condition.New(condition.NoLeader, e.component, ""),
+			"Fix the problems reported for " + e.component + " on the control planes"
 	case e.Duration > 0 && l.Duration > e.Duration:
-		return "; other candidates wait " + ageText(l.Duration) + " for its holder",
+		return condition.New(condition.ElectionBlocked, e.component,
+				"; other candidates wait "+ageText(l.Duration)+" for its holder"),
 			fmt.Sprintf("Run \"kubectl -n %s delete lease %s\" to start a new election", e.Namespace, e.Name)
 	}
-	return "", fmt.Sprintf("\"kubewright logs %s %s\" shows why it does not acquire the Lease", e.runsOn, e.component)
+	return condition.New(condition.NoLeader, e.component, ""),
+		fmt.Sprintf("\"kubewright logs %s %s\" shows why it does not acquire the Lease", e.runsOn, e.component)
 }
 
 // hasSettledLeader reports whether a component has had a leader for long enough to have caught up with its work. It

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
@@ -31,28 +31,26 @@ func (c *checker) apiServiceRemedy(a kubehealth.APIService) string {
 		"apiservice %s\"", a.Service, a.Name)
 }
 
-func (c *checker) addAPIServiceFindings() (unchecked string) {
+func (c *checker) addAPIServiceFindings() {
 	list := slices.DeleteFunc(slices.Clone(c.apiServices), func(a kubehealth.APIService) bool {
 		return c.isOwnAPI(a) && (a.UnchangedFor < ownAPISettleTime || len(c.readyNodes) == 0)
 	})
-	addEach(c, plan.KindAPIService, "APIServices are not available", list, func(a kubehealth.APIService) {
-		c.warnWithKind(plan.KindAPIService, "",
-			fmt.Sprintf("APIService %s is not available, so no namespace can be deleted: %s", a.Name, a.Why),
+	addEach(c, condition.APIServiceDown, "APIServices are not available", list, func(a kubehealth.APIService) {
+		c.warnWith("", condition.Newf(condition.APIServiceDown, a.Name,
+			"APIService %s is not available, so no namespace can be deleted: %s", a.Name, a.Why),
 			c.apiServiceRemedy(a))
 	})
-	return ""
 }
 
-func (c *checker) addNamespaceFindings() (unchecked string) {
-	addEach(c, plan.KindTerminating, "namespaces are stuck in Terminating", c.namespaces,
+func (c *checker) addNamespaceFindings() {
+	addEach(c, condition.NamespaceStuck, "namespaces are stuck in Terminating", c.namespaces,
 		func(n kubehealth.StuckNamespace) {
 			message := fmt.Sprintf("namespace %s has been stuck in Terminating for %s", n.Name, ageText(n.Age))
 			if len(n.Conditions) > 0 {
 				message += ": " + strings.Join(n.Conditions, "; ")
 			}
-			c.warnWithKind(plan.KindTerminating, "", message, c.namespaceRemedy(n))
+			c.warnWith("", condition.New(condition.NamespaceStuck, n.Name, message), c.namespaceRemedy(n))
 		})
-	return ""
 }
 
 func (c *checker) namespaceRemedy(n kubehealth.StuckNamespace) string {

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -12,34 +13,34 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-func (v *statusData) addNodeFindings(f *findingList, s Status) {
+func (c *checker) addNodeFindings() {
 	called := map[string]string{} // new names of renamed hosts, by old name
-	for name, was := range inventory.RenamedHosts(v.cluster, v.hosts, nil) {
+	for name, was := range inventory.RenamedHosts(c.cluster, c.hosts, nil) {
 		called[was.Name] = name
 	}
-	for _, n := range s.Nodes {
-		_, kubelet := v.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+	for _, n := range c.parts.Nodes {
+		_, kubelet := c.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		switch {
-		case n.State == Unhealthy && n.Why == uninitialized:
-			f.fail(n.Name, "no Pods are scheduled on the node: "+n.Why,
+		case n.State == Unhealthy && n.Reason == condition.NodeUninitialized:
+			c.fail(condition.NodeUninitialized, n.Name, "no Pods are scheduled on the node: "+n.Why,
 				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
-		case v.apiHost != "" && n.State == Unhealthy && !kubelet:
-			f.fail(n.Name, "the node is unhealthy: "+n.Why, v.nodeRemedy(n))
+		case c.apiHost != "" && n.State == Unhealthy && !kubelet:
+			c.failWith(n.Name, n.fault.Prefixed("the node is unhealthy: "), c.nodeRemedy(n))
 		case n.Cordoned:
-			f.warn(n.Name, "the node is cordoned: no new Pods are scheduled on it",
+			c.warn(condition.NodeCordoned, n.Name, "the node is cordoned: no new Pods are scheduled on it",
 				"When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
 		}
 		if to := called[n.Name]; to != "" {
-			f.warn(n.Name, "the cluster file renames this host to "+to,
+			c.warn(condition.NodeUnlisted, n.Name, "the cluster file renames this host to "+to,
 				"Run \"kubewright apply\" to remove the node and join it again as "+to)
 		} else if n.Address == "" {
-			f.warn(n.Name, "this node is in the cluster but not in the cluster file",
+			c.warn(condition.NodeUnlisted, n.Name, "this node is in the cluster but not in the cluster file",
 				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
 		}
 	}
-	if v.apiHost != "" {
-		if why := v.api.Get(kubenode.NodesReport{}.ID(), &[]kubenode.NodeFound{}); why != "" {
-			f.fail("", "cannot list nodes: "+why,
+	if c.apiHost != "" {
+		if why := c.api.Get(kubenode.NodesReport{}.ID(), &[]kubenode.NodeFound{}); why != "" {
+			c.fail(condition.NotChecked, "", "cannot list nodes: "+why,
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
 	}
@@ -48,32 +49,29 @@ func (v *statusData) addNodeFindings(f *findingList, s Status) {
 // nodeRemedy returns the remedy for an unhealthy node whose kubelet has not failed its probe.
 func (v *statusData) nodeRemedy(n NodeStatus) string {
 	const seeKubelet = "Check \"journalctl -u kubelet\" on the host"
-	has := func(condition string) bool { return strings.Contains(n.Why, condition) }
 	switch {
 	case n.Address == "": // apply does not manage this node
 		return seeKubelet
 	case v.unreachable(n.Name) != "":
 		return "Bring the host back, or remove it with \"kubewright node remove " + n.Name + "\""
-	case has("DiskPressure"):
+	case n.fault.Is(condition.DiskPressure):
 		return "Free disk space and inodes under /var/lib on the host; the kubelet evicts Pods and rejects new ones " +
 			"until 5 minutes after that"
-	case has("MemoryPressure"), has("PIDPressure"):
+	case n.fault.Is(condition.MemoryPressure, condition.PIDPressure):
 		return "Find the Pods or processes that use up the host's memory or process IDs, and limit or move them; " +
 			"\"kubectl describe node " + n.Name + "\" lists the Pods"
-	case n.Why == unregistered:
+	case n.Reason == condition.NodeUnregistered:
 		return seeKubelet + ". " + applyRepairs
 	}
 	return cmp.Or(v.hostRemedy(*v.cluster.Host(n.Name)),
-		kubenode.Ready{Name: n.Name}.Escalation(condition.Condition{}).Remedy())
+		kubenode.Ready{Name: n.Name}.Escalation(n.fault).Remedy())
 }
 
 // NodeStatus describes the state of a node.
 type NodeStatus struct {
 	// Name is the name of the node, which equals the host name.
-	Name  string `json:"name"`
-	State Health `json:"state"`
-	// Why is the reason for an unhealthy or unknown state.
-	Why string `json:"why,omitempty"`
+	Name string `json:"name"`
+	Result
 	// Address is the host's SSH address. It is empty if the node is not in the cluster file.
 	Address string   `json:"address,omitempty"`
 	Roles   []string `json:"roles,omitempty"`
@@ -97,21 +95,21 @@ func (v *statusData) nodes() []NodeStatus {
 	}
 	for _, h := range v.cluster.Nodes() {
 		of[h.Name] = true
-		s := NodeStatus{Name: h.Name, State: Unknown, Why: why, Address: h.Address, Roles: roleNames(h)}
+		s := NodeStatus{Name: h.Name, Result: unknownResult(why), Address: h.Address, Roles: roleNames(h)}
 		if i, registered := index[h.Name]; registered {
 			s.read(known[i])
 		} else if why == "" {
-			s.State, s.Why = Unhealthy, unregistered
+			s.Result = unhealthyResult(condition.NodeUnregistered, "the kubelet has not registered the node")
 		}
-		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()].Message
-		if kubelet != "" && s.State != Healthy {
+		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		if kubelet.Failed() && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
-			s.State, s.Why = Unhealthy, kubelet
+			s.Result = resultOf(kubelet)
 		} else if why != "" && v.unreachable(h.Name) != "" {
 			s.Why = v.unreachable(h.Name)
 		}
 		if path := v.probed(h.Name, network.Probes(v.cluster, h)...); path.State == Unhealthy && s.State == Healthy {
-			s.State, s.Why = Unhealthy, path.Why
+			s.Result = path.Result
 		}
 		list = append(list, s)
 	}
@@ -127,13 +125,13 @@ func (v *statusData) nodes() []NodeStatus {
 
 // read fills in s from a Node object.
 func (s *NodeStatus) read(n kubenode.NodeFound) {
-	s.State, s.Why = Healthy, ""
+	s.Result = Result{State: Healthy}
 	if !n.Ready {
-		s.State, s.Why = Unhealthy, "NotReady, "+n.Why
-	} else if len(n.Pressure) > 0 {
-		s.State, s.Why = Unhealthy, strings.Join(n.Pressure, ", ")
+		s.Result = unhealthyResult(condition.NotReady, "NotReady, "+n.Why)
+	} else if len(n.Pressure) > 0 { // these reasons have the names of the conditions; DiskPressure sorts first
+		s.Result = unhealthyResult(condition.Reason(slices.Min(n.Pressure)), strings.Join(n.Pressure, ", "))
 	} else if n.Uninitialized {
-		s.State, s.Why = Unhealthy, uninitialized
+		s.Result = unhealthyResult(condition.NodeUninitialized, "the cloud controller manager has not initialized it")
 	}
 	s.Version, s.Runtime, s.Cordoned = n.Kubelet, n.Runtime, n.Cordoned
 }

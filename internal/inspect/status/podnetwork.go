@@ -207,9 +207,9 @@ func (v *statusData) updateFailures(missed map[string][]plan.Finding, s PodNetwo
 			delete(missed, n.Node)
 		}
 	}
-	f := &findingList{}
-	v.addPodNetworkFindings(f, s)
-	for _, w := range f.withSeverity(plan.SeverityError) {
+	c := checker{statusData: v}
+	c.addPodNetworkFindings(s)
+	for _, w := range c.withSeverity(plan.SeverityError) {
 		missed[w.Host] = append(missed[w.Host], w)
 	}
 }

@@ -268,7 +268,7 @@ func TestAwaitPods(t *testing.T) {
 
 func TestPodNetworkStatus(t *testing.T) {
 	all := map[string][]TargetKind{"cp1": nil, "w1": nil, "w2": nil}
-	const firewall, routes = plan.KindPodFirewall, plan.KindPodRoute
+	const firewall, routes = "pod-firewall", "pod-route"
 	for _, c := range []struct {
 		name string
 		from map[string][]TargetKind

@@ -1,12 +1,14 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -261,29 +263,27 @@ func (s PodNetworkStatus) Text() string {
 }
 
 // addPodNetworkFindings reports the targets that Pods and control plane hosts cannot reach.
-func (v *statusData) addPodNetworkFindings(f *findingList, s PodNetworkStatus) {
+func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 	for _, n := range s.From {
 		missed := map[TargetKind]bool{}
 		for _, m := range n.Missed {
 			missed[m.Kind] = true
 		}
 		for _, m := range n.Missed {
-			kind, remedy := v.podNetworkCause(n.Node, m, missed)
-			if kind == plan.KindClusterDNS && v.otherFamilyResolves(n) {
+			cause, remedy := c.podNetworkCause(n.Node, m, missed)
+			if cause == condition.ClusterDNSDown && c.otherFamilyResolves(n) {
 				remedy = fmt.Sprintf("DNS works in the other IP family, so check this family's firewall rules, and "+
 					"kube-proxy's log (\"kubewright logs %s kube-proxy\")", n.Node)
 			}
-			one := plan.Finding{
-				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
-			}
-			if v.policyMayBlock(n) {
+			one := m.finding(n.Node, cause, remedy)
+			if c.policyMayBlock(n) {
 				one.Severity = plan.SeverityWarning
 				one.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
 			}
-			f.list = append(f.list, one)
+			c.list = append(c.list, one)
 		}
 	}
-	v.addHostReachFindings(f, s)
+	c.addHostReachFindings(s)
 }
 
 // policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
@@ -312,6 +312,15 @@ func (m MissedTarget) mayLackEndpoints() bool {
 	return m.Kind == APITarget && m.Obstacle == measure.Rejected
 }
 
+// finding returns the error for a node that misses the target. Its subject is the target's IP address.
+func (m MissedTarget) finding(node string, cause condition.Reason, remedy string) plan.Finding {
+	reasons := map[TargetKind]condition.Reason{PodTarget: condition.PodsUnreachable,
+		DNSCacheTarget: condition.DNSCacheDown}
+	return plan.Finding{Severity: plan.SeverityError, Kind: plan.KindOf(cause), Host: node,
+		Reason: cmp.Or(reasons[m.Kind], condition.ClusterIPUnreachable), Cause: cause,
+		Subject: m.Address.Addr().String(), Peer: m.Node, Message: m.text(), Remedy: remedy}
+}
+
 func (m MissedTarget) text() string {
 	switch m.Kind {
 	case PodTarget:
@@ -326,7 +335,8 @@ func (m MissedTarget) text() string {
 
 // podNetworkCause returns the likely reason why Pods cannot reach a probe target, and its remedy, judging by which
 // other targets are unreachable.
-func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
+func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool,
+) (condition.Reason, string) {
 	if off := v.withoutForwarding(node, m); off != "" {
 		return "", "IP forwarding is off on " + off + "; \"kubewright apply\" turns it on"
 	}
@@ -341,30 +351,33 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 		if m.Address.Addr().Is6() {
 			command = "ip -6 route"
 		}
-		return plan.KindPodRoute, fmt.Sprintf("Check that %q on the host lists the Pod CIDR of each node; %s",
+		return condition.NoPodRoute, fmt.Sprintf("Check that %q on the host lists the Pod CIDR of each node; %s",
 			command, v.hint(node, m))
 	case m.Kind == PodTarget && m.Obstacle == measure.Rejected:
-		return plan.KindPodFirewall, "Find the firewall rule that rejects Pod traffic, on either host (\"nft list " +
-			"ruleset\") or between them"
+		return condition.PacketsRejected,
+			"Find the firewall rule that rejects Pod traffic, on either host (\"nft list " +
+				"ruleset\") or between them"
 	case m.Kind == PodTarget:
-		return plan.KindPodFirewall, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
+		return condition.PacketsLost, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
 			"cause, and " + v.hint(node, m)
 	case missed[PodTarget]:
 		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
-		return plan.KindServices, "Services do not work on this node: check the component that replaces kube-proxy"
+		return condition.ServicesUnreachable,
+			"Services do not work on this node: check the component that replaces kube-proxy"
 	case missed[APITarget] && missed[DNSTarget]:
-		return plan.KindServices, fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
-			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
-			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
+		return condition.ServicesUnreachable,
+			fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
+				"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
+				"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
 	case m.mayLackEndpoints():
-		return plan.KindPodFirewall, fmt.Sprintf("After an outage of the API, nodes need up to two minutes to learn "+
+		return condition.PacketsLost, fmt.Sprintf("After an outage of the API, nodes need up to two minutes to learn "+
 			"of its return. If this lasts longer, check that \"kubectl -n default get endpointslice kubernetes\" "+
 			"lists the API servers, and that Pods may connect to their port %d", v.cluster.Cluster.APIServer.Port)
 	case m.Kind == APITarget:
-		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so check that the API servers are ready "+
+		return condition.PacketsLost, fmt.Sprintf("Other Services work, so check that the API servers are ready "+
 			"and that Pods may connect to port %d of the control planes", v.cluster.Cluster.APIServer.Port)
 	}
-	return plan.KindClusterDNS, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
+	return condition.ClusterDNSDown, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
 		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"
 }

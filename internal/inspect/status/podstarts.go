@@ -3,17 +3,16 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
 // addPodFindings reports Pods that the cluster does not schedule or start, and Pods that share an address.
-func (c *checker) addPodFindings() (unchecked string) {
+func (c *checker) addPodFindings() {
 	c.addUnscheduledFinding(c.pods.Unscheduled)
 	for _, f := range c.pods.StartFailures {
 		if c.readyNodes[f.Node] {
@@ -27,8 +26,8 @@ func (c *checker) addPodFindings() (unchecked string) {
 			shared = append(shared, s)
 		}
 	}
-	addEach(c, plan.KindPodAddress, "addresses are shared by several Pods", shared, c.addSharedAddressFinding)
-	return c.pods.Incomplete
+	addEach(c, condition.DuplicatePodAddress, "addresses are shared by several Pods", shared, c.addSharedAddressFinding)
+	c.incomplete = c.pods.Incomplete
 }
 
 // stuckText names the example of some stuck Pods, and counts the rest.
@@ -49,16 +48,17 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	if s.Message != "" {
 		message = "the scheduler cannot bind " + stuckText(s) + ": " + s.Message
 	}
-	if hooks := c.webhooksNamedIn(s.Message); len(hooks) > 0 {
+	hooks := c.webhooksNamedIn(s.Message)
+	if len(hooks) > 0 {
 		message, remedy = message+"; it is blocked by "+c.blame(hooks), webhookRemedy(hooks)
 	}
-	c.failWithKind(plan.KindScheduling, "", message, remedy)
+	c.failWith("", blockedBy(hooks, condition.NotProcessed, scheduler, message), remedy)
 }
 
 func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 	runtimeLog := "\"journalctl -u " + facts.RuntimeNamed(c.hosts[f.Node].Kubernetes.Runtime).Unit +
 		"\" on the host shows the runtime's log"
-	kind, pods := plan.KindPodSandbox, stuckText(f.StuckPods)
+	reason, pods := condition.PodStartFailed, stuckText(f.StuckPods)
 	var message, remedy string
 	switch {
 	case f.Stage == kubehealth.NoStatus:
@@ -69,27 +69,28 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		remedy = fmt.Sprintf("Check the Pod's own settings with \"kubectl -n %s describe pod %s\"; %s", f.Namespace,
 			f.Name, runtimeLog)
 	case f.Stage == kubehealth.Image:
-		kind, message = plan.KindPodImage, "the image of "+pods+" is not available on this node: "+f.Message
+		reason, message = condition.NodeLacksImage, "the image of "+pods+" is not available on this node: "+f.Message
 		remedy = "Check this node's access to the registry, or load the image on it; " + runtimeLog
 	default:
 		message = "the containers of " + pods + " cannot be created: " + f.Message
 	}
 	if !f.NodeAtFault {
-		c.warnWithKind(kind, f.Node, message, remedy)
+		c.warn(reason, f.Node, message, remedy)
 		return
 	}
+	fault := condition.New(reason, "", "the node cannot start Pods: "+message)
 	if f.Stage != kubehealth.NoStatus {
-		remedy = c.nodeFaultRemedy(f) + "; " + runtimeLog
+		remedy = c.nodeFaultRemedy(f, fault) + "; " + runtimeLog
 	}
-	c.failWithKind(kind, f.Node, "the node cannot start Pods: "+message, remedy)
+	c.failWith(f.Node, fault, remedy)
 }
 
 // nodeFaultRemedy returns the remedy for a node whose runtime fails. The message alone does not show whether apply can
 // repair the cause, but the plan does.
-func (c *checker) nodeFaultRemedy(f kubehealth.StartFailure) string {
+func (c *checker) nodeFaultRemedy(f kubehealth.StartFailure, fault condition.Condition) string {
 	cordon := "\"kubewright node cordon " + f.Node + "\" keeps new Pods away meanwhile"
 	switch {
-	case strings.Contains(f.Message, "no space left on device"):
+	case fault.Is(condition.DiskFull):
 		return "Free disk space and inodes on the host. " + cordon
 	case c.cluster.Host(f.Node) == nil:
 		return "Repair the node; it is not in the cluster file"
@@ -115,7 +116,7 @@ func (c *checker) addSharedAddressFinding(s kubehealth.SharedAddress) {
 	case c.cluster.Host(host) != nil && (plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed):
 		remedy = "Run \"kubewright apply\" to restore the address leases and restart the newer Pod with a new address"
 	}
-	c.failWithKind(plan.KindPodAddress, host,
+	c.fail(condition.DuplicatePodAddress, host,
 		fmt.Sprintf("%d Pods have the same IP address, %s: %s", len(s.Pods), s.Address, words.Join(names, maxListed)),
 		remedy)
 }

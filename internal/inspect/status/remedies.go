@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -31,7 +32,7 @@ func (v *statusData) staticPods(host string) []staticpod.Found {
 // podRemedy returns the remedy for an unhealthy etcd member or control plane component.
 func (v *statusData) podRemedy(host, name string) string {
 	log := `"kubewright logs ` + host + " " + name + `" shows the log`
-	if v.program(host, name).Why == noManifest {
+	if v.program(host, name).Reason == condition.NotFound {
 		return applyRepairs
 	}
 	for _, p := range v.staticPods(host) {
@@ -57,15 +58,14 @@ func (v *statusData) hostRemedy(h v1alpha1.Host) string {
 	})...)
 }
 
-const unregistered = "the kubelet has not registered the node"
-
 // addAuditFindings warns of each API server whose audit log is no longer written.
-func (v *statusData) addAuditFindings(f *findingList) {
-	for _, h := range v.cluster.CoreHosts() {
-		for _, p := range v.staticPods(h.Name) {
+func (c *checker) addAuditFindings() {
+	for _, h := range c.cluster.CoreHosts() {
+		for _, p := range c.staticPods(h.Name) {
 			if p.LostLog != "" {
-				f.warn(h.Name, p.Name+": "+p.LostLog, `Run "kubewright apply" to restart `+p.Name+
-					". It rotates the log itself, so exclude the file from logrotate and cleanup jobs")
+				c.warn(condition.AuditLogLost, h.Name, p.Name+": "+p.LostLog,
+					`Run "kubewright apply" to restart `+p.Name+
+						". It rotates the log itself, so exclude the file from logrotate and cleanup jobs")
 			}
 		}
 	}

@@ -8,21 +8,21 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // addSchedulableFinding reports a cluster in which cordons and taints leave no node for new Pods. Taints from the
 // cluster file are intended, so they do not count.
-func (v *statusData) addSchedulableFinding(f *findingList) {
+func (c *checker) addSchedulableFinding() {
 	hosts := map[string]v1alpha1.Host{}
-	for _, h := range v.cluster.Nodes() {
+	for _, h := range c.cluster.Nodes() {
 		hosts[h.Name] = h
 	}
-	hasWorkers := len(v.cluster.With(v1alpha1.Worker)) > 0
+	hasWorkers := len(c.cluster.With(v1alpha1.Worker)) > 0
 	var reasons []string
 	remedy := ""
-	for _, n := range v.apiNodes() {
+	for _, n := range c.apiNodes() {
 		h, managed := hosts[n.Name]
 		// A worker that has the control plane taint only by mistake is meant to run Pods.
 		reserved := slices.Contains(n.Taints, controlPlaneTaint) && (!managed || declaresTaint(h, controlPlaneTaint))
@@ -45,7 +45,7 @@ func (v *statusData) addSchedulableFinding(f *findingList) {
 		}
 	}
 	if len(reasons) > 0 { // otherwise no node is ready, which other findings report
-		f.failWithKind(plan.KindScheduling, "", "no node accepts new Pods: "+words.Join(reasons, maxListed), remedy)
+		c.fail(condition.NoSchedulableNode, "", "no node accepts new Pods: "+words.Join(reasons, maxListed), remedy)
 	}
 }
 

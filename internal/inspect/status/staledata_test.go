@@ -38,7 +38,7 @@ func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {
 			return strings.HasPrefix(f.Remedy, `"kubewright apply"`) ||
 				strings.HasPrefix(f.Remedy, `Run "kubewright apply"`)
 		})
-		if findings[0].Kind != plan.KindStaleData || suggests != want {
+		if findings[0].Kind != "stale-data" || suggests != want {
 			t.Errorf("with the data of %s: got %v; want apply to be suggested: %t", member, findings, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -18,6 +19,37 @@ const (
 	// Unknown means that the state could not be queried. The part may be healthy.
 	Unknown Health = "unknown"
 )
+
+// Result is the state of a part of the cluster.
+type Result struct {
+	State Health `json:"state"`
+	// Reason and Why explain an unhealthy or unknown state, to programs and to users.
+	Reason condition.Reason `json:"reason,omitempty"`
+	Why    string           `json:"why,omitempty"`
+	fault  condition.Condition
+}
+
+// resultOf returns the result for a fault, which is healthy for the zero condition.
+func resultOf(fault condition.Condition) Result {
+	if !fault.Failed() {
+		return Result{State: Healthy}
+	}
+	return Result{Unhealthy, fault.Reason, fault.Message, fault}
+}
+
+func unhealthyResult(reason condition.Reason, why string) Result {
+	return resultOf(condition.New(reason, "", why))
+}
+
+func unknownResult(why string) Result {
+	return Result{Unknown, condition.NotChecked, why, condition.New(condition.NotChecked, "", why)}
+}
+
+// about returns the result's fault as that of a subject, with an introduction before its message.
+func (r Result) about(subject, introduction string) condition.Condition {
+	r.fault.Subject, r.fault.Message = subject, introduction+r.Why
+	return r.fault
+}
 
 // Status describes the state of a cluster. Its JSON fields are stable; new ones may be added.
 type Status struct {
@@ -89,9 +121,7 @@ func (v *statusData) status() Status {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
 	s.Leases = v.leaseStatuses()
-	var checked []plan.Finding
-	s.Checks, checked = v.runChecks()
-	s.Findings = v.findings(s, checked)
+	s.Checks, s.Findings = v.newChecker(s).run()
 	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
 	return s
 }

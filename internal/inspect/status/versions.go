@@ -8,33 +8,34 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 )
 
 // addUpgradeFindings reports API servers that still emulate the previous minor version during an upgrade.
-func (v *statusData) addUpgradeFindings(f *findingList) {
-	for _, s := range (upgrade.State{Cluster: v.cluster, Hosts: v.hosts}).Servers() {
+func (c *checker) addUpgradeFindings() {
+	for _, s := range (upgrade.State{Cluster: c.cluster, Hosts: c.hosts}).Servers() {
 		if s.EffectiveMinor < upgrade.Minor(s.Version) {
-			f.warn(s.Host,
+			c.warn(condition.UpgradeUnfinished, s.Host,
 				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.Version, s.EffectiveMinor),
 				"Run \"kubewright plan\" to see what the upgrade is waiting for and whether it can be rolled back")
 		}
 	}
 }
 
-func addVersionFindings(f *findingList, s Status) {
-	if len(s.Versions) < 2 {
+func (c *checker) addVersionFindings() {
+	if len(c.parts.Versions) < 2 {
 		return
 	}
 	var all []string
-	for _, v := range s.Versions {
+	for _, v := range c.parts.Versions {
 		all = append(all, v.Version)
 	}
-	f.warn("", "Kubernetes versions differ: "+strings.Join(all, ", "),
+	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
 		"Run \"kubewright plan\" to see the remaining changes")
 	oldest, newest := "", ""
-	for _, c := range s.ControlPlanes {
-		if version := c.APIServer.Version; semver.IsValid(version) {
+	for _, cp := range c.parts.ControlPlanes {
+		if version := cp.APIServer.Version; semver.IsValid(version) {
 			if oldest == "" || semver.Compare(version, oldest) < 0 {
 				oldest = version
 			}
@@ -46,7 +47,7 @@ func addVersionFindings(f *findingList, s Status) {
 	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
 	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
 		"%d minor versions older"
-	for _, n := range s.Nodes {
+	for _, n := range c.parts.Nodes {
 		remedy := applyRepairs
 		if n.Address == "" {
 			remedy = "Install a supported kubelet on the node yourself: it is not in the cluster file"
@@ -54,9 +55,9 @@ func addVersionFindings(f *findingList, s Status) {
 		switch {
 		case oldest == "" || !semver.IsValid(n.Version):
 		case semver.Compare(semver.MajorMinor(n.Version), semver.MajorMinor(oldest)) > 0:
-			f.fail(n.Name, fmt.Sprintf(newer, n.Version, oldest), remedy)
+			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(newer, n.Version, oldest), remedy)
 		case upgrade.Minor(newest)-upgrade.Minor(n.Version) > upgrade.MaxKubeletSkew:
-			f.fail(n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), remedy)
+			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), remedy)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
@@ -69,6 +68,16 @@ func (c *checker) blame(hooks []kubehealth.Webhook) string {
 	return strings.Join(words.Truncate(texts, maxListed), " or ")
 }
 
+// blockedBy returns a condition that names the webhooks, if there are any, as its cause.
+func blockedBy(hooks []kubehealth.Webhook, reason condition.Reason, subject, message string) condition.Condition {
+	c := condition.New(reason, subject, message)
+	for _, w := range hooks {
+		c = c.WithPeers(w.Name)
+		c.Cause = condition.BlockedByWebhook
+	}
+	return c
+}
+
 // webhookRemedy returns the remedy for webhooks that block requests. Webhooks never intercept the deletion of their own
 // configuration.
 func webhookRemedy(hooks []kubehealth.Webhook) string {
@@ -95,12 +104,13 @@ func blockedRequests(w kubehealth.Webhook) []string {
 }
 
 // addWebhookFindings reports each configuration with a webhook that cannot be called.
-func (c *checker) addWebhookFindings() (unchecked string) {
+func (c *checker) addWebhookFindings() {
 	for _, w := range c.webhooks {
 		if blocked := blockedRequests(w); len(blocked) > 0 && !c.blamed[configurationOf(w)] {
 			hooks := []kubehealth.Webhook{w}
-			c.failWithKind(plan.KindWebhook, "",
-				c.blame(hooks)+" cannot be called, which blocks "+strings.Join(blocked, ", "), webhookRemedy(hooks))
+			message := c.blame(hooks) + " cannot be called, which blocks " + strings.Join(blocked, ", ")
+			c.failWith("", blockedBy(hooks, condition.WebhookUnavailable, w.Configuration, message),
+				webhookRemedy(hooks))
 		}
 	}
 	for _, failsClosed := range []bool{true, false} {
@@ -113,20 +123,21 @@ func (c *checker) addWebhookFindings() (unchecked string) {
 				effect = "the requests that it intercepts are rejected"
 			}
 			hooks := []kubehealth.Webhook{w}
-			c.warnWithKind(plan.KindWebhook, "", c.blame(hooks)+" cannot be called, so "+effect, webhookRemedy(hooks))
+			message := c.blame(hooks) + " cannot be called, so " + effect
+			c.warnWith("", blockedBy(hooks, condition.WebhookUnavailable, w.Configuration, message),
+				webhookRemedy(hooks))
 		}
 	}
-	return ""
 }
 
-func (c *checker) addConversionFindings() (unchecked string) {
-	addEach(c, plan.KindWebhook, "conversion webhooks cannot be called", c.conversions, func(w kubehealth.Conversion) {
-		c.warnWithKind(plan.KindWebhook, "",
-			fmt.Sprintf("the conversion webhook of CustomResourceDefinition %s cannot be called: %s. Requests that "+
-				"need a conversion fail, which can stop garbage collection and the deletion of namespaces",
-				words.Join(w.Definitions, maxListed), w.Problem),
-			"Repair or reinstall the operator that serves the webhook. Deleting a CustomResourceDefinition would "+
-				"delete all its objects")
-	})
-	return ""
+func (c *checker) addConversionFindings() {
+	addEach(c, condition.WebhookUnavailable, "conversion webhooks cannot be called", c.conversions,
+		func(w kubehealth.Conversion) {
+			c.warn(condition.WebhookUnavailable, "",
+				fmt.Sprintf("the conversion webhook of CustomResourceDefinition %s cannot be called: %s. Requests that "+
+					"need a conversion fail, which can stop garbage collection and the deletion of namespaces",
+					words.Join(w.Definitions, maxListed), w.Problem),
+				"Repair or reinstall the operator that serves the webhook. Deleting a CustomResourceDefinition would "+
+					"delete all its objects")
+		})
 }

@@ -50,23 +50,24 @@ func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (condition
 // pluginFailure explains the error of a containerd that runs without its CRI plugin.
 func (p RuntimeAnswers) pluginFailure(ctx context.Context, env *resource.Env, err error) condition.Condition {
 	failures, _ := env.Containerd.PluginErrors(ctx, strings.TrimPrefix(p.Socket, "unix://"))
-	reason := condition.RuntimeDown
 	for _, failure := range failures {
 		if name, _, _ := strings.Cut(failure, ":"); name != MetadataPlugin && !strings.Contains(name, ".cri") {
 			continue
 		}
+		c := condition.Newf(condition.RuntimeDown, p.Name, "%v; a plugin failed to load: %s", err,
+			kube.OneLine(failure))
 		if strings.Contains(failure, MetadataPlugin) && IsCorruption(failure) {
-			reason = condition.CorruptStore
+			c.Cause = condition.CorruptStore
 		}
-		return condition.Newf(reason, p.Name, "%v; a plugin failed to load: %s", err, kube.OneLine(failure))
+		return c
 	}
-	return condition.New(reason, p.Name, err.Error())
+	return condition.New(condition.RuntimeDown, p.Name, err.Error())
 }
 
 // Escalation restarts the runtime, which leaves its containers running. A restart cannot repair a corrupt store, but
 // containerd's step rebuilds it.
 func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
-	if c.Reason == condition.CorruptStore {
+	if c.Is(condition.CorruptStore) {
 		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
 	}
 	runtime := facts.ContainerRuntimes()[0]

@@ -68,7 +68,8 @@ func generated(file, content string) bool {
 var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
 
 // blame names the foreign file that sets a flag mentioned in a failing unit's log, with the reason WrongFlag, or else
-// all foreign files, without a reason. The result certain is true if the program does not know that flag.
+// all foreign files, without a reason. The flag and the files are the peers. The result certain is true if the
+// program does not know that flag.
 func blame(files []foreignFile, log []string) (c condition.Condition, certain bool) {
 	for _, line := range slices.Backward(log) {
 		for _, flag := range flagPattern.FindAllString(line, -1) {

@@ -15,7 +15,8 @@ func thousandNodes(unhealthy int) status.Status {
 	s := status.Status{Cluster: "large"}
 	var warnings []plan.Finding
 	for i := range 1000 {
-		n := status.NodeStatus{Name: fmt.Sprintf("n%d", i), State: status.Healthy, Cordoned: i == 500}
+		n := status.NodeStatus{Name: fmt.Sprintf("n%d", i), Result: status.Result{State: status.Healthy},
+			Cordoned: i == 500}
 		if i >= 1000-unhealthy {
 			n.State = status.Unhealthy
 			s.Findings = append(s.Findings, plan.Finding{Severity: plan.SeverityError, Host: n.Name,

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -28,7 +29,7 @@ func TestPlanJSON(t *testing.T) {
 		}},
 		Problems: []plan.Finding{
 			lost, lost.Override(),
-			{Kind: plan.KindClock, Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
+			{Reason: condition.ClockSkew, Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
 			{Host: "m1", Message: "it leaves", Careful: true},
 			{Host: "m1", Message: "its kernel is old", Remedy: "Take a newer one"},
 			{Message: "a note"},

@@ -32,7 +32,8 @@ func largeStatus(t *testing.T, down int) status.Status {
 	s := readStatus(t, "well")
 	for i := len(s.Nodes); i < 500; i++ {
 		s.Nodes = append(s.Nodes, status.NodeStatus{
-			Name: fmt.Sprintf("w%d", i-2), State: status.Healthy, Roles: []string{"worker"}, Version: "v1.37.1",
+			Name: fmt.Sprintf("w%d", i-2), Result: status.Result{State: status.Healthy}, Roles: []string{"worker"},
+			Version: "v1.37.1",
 		})
 	}
 	for i := 100; i < 100+down; i++ {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -21,7 +22,7 @@ import (
 
 // CheckStatus is the result of one check of whether Kubernetes does its work.
 type CheckStatus struct {
-	// Name is leases, admission, pods, workloads, webhooks, conversionWebhooks, apiServices or namespaces.
+	// Name is that of a row in checkList: "leases".
 	Name string `json:"name"`
 	// State is unhealthy if the check has a finding, even if that is only a warning.
 	State Health `json:"state"`
@@ -57,17 +58,14 @@ func (v *statusData) queryReports(ctx context.Context, s *engine.Session, report
 	return found
 }
 
-func (v *statusData) checkReports(api kubeapi.API) []resource.Report {
-	leases := kubehealth.LeasesReport{API: api}
-	for _, e := range v.elections() {
-		leases.Elections = append(leases.Elections, e.Election)
+// checkReports returns the reports that the checks need from the API.
+func (v *statusData) checkReports(api kubeapi.API) (reports []resource.Report) {
+	for _, k := range (&checker{statusData: v}).checkList(api) {
+		if k.report != nil {
+			reports = append(reports, k.report)
+		}
 	}
-	return []resource.Report{
-		leases, kubehealth.AdmissionReport{API: api, Workloads: v.ownWorkloads()},
-		kubehealth.PodsReport{API: api}, kubehealth.WorkloadsReport{API: api}, kubehealth.WebhooksReport{API: api},
-		kubehealth.ConversionsReport{API: api}, kubehealth.APIServicesReport{API: api},
-		kubehealth.NamespacesReport{API: api},
-	}
+	return reports
 }
 
 // apiNodes returns the Node objects, or none if they could not be listed.
@@ -86,10 +84,14 @@ func (v *statusData) ownWorkloads() []kube.Ref {
 	return refs
 }
 
-// checker turns the results of the kubehealth reports into findings.
+// checker turns the collected data into findings.
 type checker struct {
 	*statusData
 	findingList
+	// parts holds the state of the cluster's parts, without findings.
+	parts Status
+
+	// The results of the reports in checkList.
 	leases      []kubehealth.Lease
 	rejected    []kubehealth.RejectedPod
 	pods        kubehealth.Pods
@@ -103,11 +105,17 @@ type checker struct {
 	readyNodes map[string]bool
 	// blamed holds the webhook configurations that a finding has already named.
 	blamed map[webhookConfiguration]bool
+	// incomplete is set by a check with a report, to the reason why a part of it could not run.
+	incomplete string
+	// unchecked holds the subjects of the checks that could not run.
+	unchecked reasonGroups
+	// conclusive holds the only findings to show, once a check has found a fault that explains all later ones.
+	conclusive []plan.Finding
 }
 
-// runChecks returns the result of each check, and the findings of all checks.
-func (v *statusData) runChecks() ([]CheckStatus, []plan.Finding) {
-	c := &checker{statusData: v, readyNodes: map[string]bool{}, blamed: map[webhookConfiguration]bool{}}
+func (v *statusData) newChecker(parts Status) *checker {
+	c := &checker{statusData: v, findingList: findingList{[]plan.Finding{}}, parts: parts,
+		readyNodes: map[string]bool{}, blamed: map[webhookConfiguration]bool{}}
 	nodes := v.apiNodes()
 	// Until the user installs the prerequisites, no node can run ordinary Pods.
 	if !component.Prerequisites(v.cluster).Missing(nodes).Any() {
@@ -115,56 +123,60 @@ func (v *statusData) runChecks() ([]CheckStatus, []plan.Finding) {
 			c.readyNodes[n.Name] = n.Ready
 		}
 	}
-	checks := []struct {
-		name, subject string
-		report        resource.Report
-		result        any
-		// addFindings returns the reason why a part of the check could not run.
-		addFindings func() string
-	}{
-		{"leases", "leader Leases", kubehealth.LeasesReport{}, &c.leases, c.addLeaseFindings},
-		{"admission", "Pod admission", kubehealth.AdmissionReport{}, &c.rejected, c.addAdmissionFindings},
-		{"pods", "stuck Pods", kubehealth.PodsReport{}, &c.pods, c.addPodFindings},
-		{"workloads", "workloads", kubehealth.WorkloadsReport{}, &c.blocked, c.addWorkloadFindings},
-		{"webhooks", "admission webhooks", kubehealth.WebhooksReport{}, &c.webhooks, c.addWebhookFindings},
-		{"conversionWebhooks", "conversion webhooks", kubehealth.ConversionsReport{}, &c.conversions,
-			c.addConversionFindings},
-		{"apiServices", "APIServices", kubehealth.APIServicesReport{}, &c.apiServices, c.addAPIServiceFindings},
-		{"namespaces", "terminating namespaces", kubehealth.NamespacesReport{}, &c.namespaces, c.addNamespaceFindings},
-	}
+	return c
+}
+
+// run evaluates all checks. It returns the results of those with a report, and the errors followed by the warnings.
+func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
+	list := c.checkList(kubeapi.API{})
 	// Decode all results first, because the findings of one check name causes from another.
-	results := make([]CheckStatus, len(checks))
-	for i, check := range checks {
-		results[i] = CheckStatus{Name: check.name, State: Unknown, Why: "no API server is available"}
-		if v.apiHost != "" {
-			results[i].Why = v.checks.Get(check.report.ID(), check.result)
+	failures := make([]string, len(list))
+	for i, k := range list {
+		if k.report != nil {
+			failures[i] = c.checks.Get(k.report.ID(), k.result)
 		}
 	}
-	if v.apiHost == "" { // addAPIFindings reports this
-		return results, nil
-	}
-	var unchecked reasonGroups
-	for i, check := range checks {
-		r, before := &results[i], len(c.list)
-		if r.Why == "" {
-			r.Why = check.addFindings()
-		}
-		if r.Why != "" {
-			unchecked.add(r.Why, check.subject)
-		}
-		// A webhook that is the cause of another finding has none of its own.
-		if len(c.list) > before || check.name == "webhooks" && len(c.blamed) > 0 {
-			r.State, r.Why = Unhealthy, ""
-		} else if r.Why == "" {
-			r.State = Healthy
+	for i, k := range list {
+		if k.report != nil {
+			results = append(results, c.runWithReport(k, failures[i]))
+		} else if c.conclusive == nil {
+			k.evaluate()
 		}
 	}
-	for _, g := range unchecked {
-		c.warnWithKind(plan.KindNotChecked, "", "could not check "+words.Join(g.names, len(checks))+": "+g.reason,
-			"Run the command again; if it still fails, \"kubewright logs "+v.apiHost+
+	if c.conclusive != nil {
+		return results, c.conclusive
+	}
+	return results, c.sorted()
+}
+
+// runWithReport evaluates a check, unless its report has failed.
+func (c *checker) runWithReport(k check, failure string) CheckStatus {
+	if c.apiHost == "" { // addAPIFindings reports this
+		return CheckStatus{k.name, Unknown, "no API server is available"}
+	}
+	before := len(c.list)
+	if c.incomplete = failure; failure == "" {
+		k.evaluate()
+	}
+	if c.incomplete != "" {
+		c.unchecked.add(c.incomplete, k.subject)
+	}
+	switch {
+	// A webhook that is the cause of another finding has none of its own.
+	case len(c.list) > before, k.name == "webhooks" && len(c.blamed) > 0:
+		return CheckStatus{k.name, Unhealthy, ""}
+	case c.incomplete != "":
+		return CheckStatus{k.name, Unknown, c.incomplete}
+	}
+	return CheckStatus{k.name, Healthy, ""}
+}
+
+func (c *checker) addUncheckedFindings() {
+	for _, g := range c.unchecked {
+		c.warn(condition.NotChecked, "", "could not check "+words.Join(g.names, len(g.names))+": "+g.reason,
+			"Run the command again; if it still fails, \"kubewright logs "+c.apiHost+
 				" kube-apiserver\" shows the API server's log")
 	}
-	return results, c.list
 }
 
 // reasonGroups collects names by reason, in order of appearance, so that one cause gives one finding.
@@ -187,10 +199,10 @@ func (groups *reasonGroups) add(reason, name string) {
 const maxListed = 5
 
 // addEach calls add for the first items of a list, and counts the rest in a warning. The plural completes "3 more …".
-func addEach[T any](c *checker, kind plan.Kind, plural string, items []T, add func(T)) {
+func addEach[T any](c *checker, reason condition.Reason, plural string, items []T, add func(T)) {
 	for i, item := range items {
 		if more := len(items) - i; i == maxListed && more > 1 {
-			c.warnWithKind(kind, "", fmt.Sprintf("%d more %s", more, plural),
+			c.warn(reason, "", fmt.Sprintf("%d more %s", more, plural),
 				"Fix the others first, then run the command again")
 			return
 		}

@@ -1,0 +1,71 @@
+package status
+
+import (
+	"github.com/kubewright/kubewright/internal/component/mounts"
+	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+)
+
+// A check turns collected data into findings.
+type check struct {
+	// evaluate adds the findings, with checker.fail and checker.warn. It does no I/O.
+	evaluate func()
+	// report, if set, runs on a control plane node, and its result is decoded into result before any check is
+	// evaluated. For data from every host, use the facts, or declare a report or a probe in a component instead.
+	report resource.Report
+	result any
+	// A check with a report has a name for Status.Checks, and a subject that completes "could not check".
+	name, subject string
+}
+
+// checkList returns all checks of status. Findings appear in this order, so causes come before their effects.
+func (c *checker) checkList(api kubeapi.API) []check {
+	return []check{
+		{evaluate: c.addUnreachableFindings},
+		{evaluate: func() { c.add(mounts.Findings(c.cluster, c.hosts)...) }},
+		{evaluate: c.addClusterFindings},
+		{evaluate: c.addGuardFindings},
+		{evaluate: c.addEtcdFindings},
+		{evaluate: c.addAPIFindings},
+		{evaluate: c.addStaleDataFindings},
+		{evaluate: c.addManifestFindings},
+		{evaluate: c.addProbeFindings},
+		{evaluate: c.addAuditFindings},
+		{evaluate: c.addPrerequisiteFindings},
+		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
+		{evaluate: c.addNodeFindings},
+		{evaluate: c.addEndpointFindings},
+		{evaluate: c.addSchedulableFinding},
+		{evaluate: c.addLeaseFindings, name: "leases", subject: "leader Leases",
+			report: c.leasesReport(api), result: &c.leases},
+		{evaluate: c.addAdmissionFindings, name: "admission", subject: "Pod admission",
+			report: kubehealth.AdmissionReport{API: api, Workloads: c.ownWorkloads()}, result: &c.rejected},
+		{evaluate: c.addPodFindings, name: "pods", subject: "stuck Pods",
+			report: kubehealth.PodsReport{API: api}, result: &c.pods},
+		{evaluate: c.addWorkloadFindings, name: "workloads", subject: "workloads",
+			report: kubehealth.WorkloadsReport{API: api}, result: &c.blocked},
+		{evaluate: c.addWebhookFindings, name: "webhooks", subject: "admission webhooks",
+			report: kubehealth.WebhooksReport{API: api}, result: &c.webhooks},
+		{evaluate: c.addConversionFindings, name: "conversionWebhooks", subject: "conversion webhooks",
+			report: kubehealth.ConversionsReport{API: api}, result: &c.conversions},
+		{evaluate: c.addAPIServiceFindings, name: "apiServices", subject: "APIServices",
+			report: kubehealth.APIServicesReport{API: api}, result: &c.apiServices},
+		{evaluate: c.addNamespaceFindings, name: "namespaces", subject: "terminating namespaces",
+			report: kubehealth.NamespacesReport{API: api}, result: &c.namespaces},
+		{evaluate: c.addAddonFindings},
+		{evaluate: c.addForwardingFindings},
+		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
+		{evaluate: func() { c.add(preflight.Unenforced(c.cluster.Network, c.probes.targets)...) }},
+		{evaluate: c.addBackupFindings},
+		{evaluate: c.addUpgradeFindings},
+		{evaluate: c.addKeyFindings},
+		{evaluate: c.addVersionFindings},
+		{evaluate: c.addCertificateFindings},
+		{evaluate: c.addNodeStateFindings},
+		{evaluate: c.addLoadBalancerFindings},
+		{evaluate: c.addApplicationFindings},
+		{evaluate: c.addUncheckedFindings}, // keep this last
+	}
+}
