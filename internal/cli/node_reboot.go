@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -86,6 +87,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
+	f.addAllowFor(c, condition.Regression)
 	c.Flags().BoolVar(&f.all, "all", false, "reboot all hosts")
 	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose installed OS updates require it")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "give up an unfinished reboot, and uncordon its nodes")

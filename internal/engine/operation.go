@@ -82,6 +82,8 @@ type Complete struct {
 type Hooks struct {
 	// Confirm receives the first plan before anything changes. An error ends the run.
 	Confirm func(*plan.Plan) error
+	// Prover tests hosts before and after they are changed, except in rounds that continue despite failures.
+	Prover run.Prover
 	// Verify is called when a complete round has no changes left, with the hosts that the operation changed. An error
 	// fails the run. canRollBack is true if an earlier healthy state is on record and can be applied.
 	Verify func(ctx context.Context, changed map[string]bool, canRollBack bool) error

@@ -116,6 +116,9 @@ func (s *Session) Close() { s.fleet.Close() }
 // Cluster returns the desired state, without machines that are being renamed.
 func (s *Session) Cluster() *cluster.Cluster { return s.o.Cluster }
 
+// Allows reports whether the user overrides refusals with the given reason.
+func (s *Session) Allows(r condition.Reason) bool { return s.o.Allow.Has(r) }
+
 // Holder identifies this run to the hosts.
 func (s *Session) Holder() agent.Holder { return s.o.Holder }
 

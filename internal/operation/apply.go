@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,6 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/applications"
 )
@@ -91,7 +94,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = slices.Concat(renamed, r.Findings, undone)
+	r.Findings = slices.Concat(renamed, r.Findings, undone, proof.Findings(c, v.Hosts))
 	for _, f := range r.Findings {
 		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())
@@ -136,10 +139,24 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	var last engine.Snapshot
 	err := s.Lock(ctx)
 	if err == nil {
-		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Verify: verifyPodNetwork(s)})
+		prover := newProver(s)
+		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Prover: prover,
+			Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
+				if failed := prover.Settle(ctx); len(failed) > 0 {
+					return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
+						Result: run.Result{Failed: failed}, WayBack: canRollBack})
+				}
+				return verifyPodNetwork(s)(ctx, changed, canRollBack)
+			}})
 	}
 	d, _ := last.Details.(details)
 	return d.toInstall, s.FinalError(ctx, err)
+}
+
+// newProver returns a prover for a session that holds the locks and has changed nothing yet.
+func newProver(s *engine.Session) *proof.Prover {
+	hosts, _ := s.Facts()
+	return proof.NewProver(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allows(condition.Regression))
 }
 
 // verifyPodNetwork returns a hook that tests the Pod network.

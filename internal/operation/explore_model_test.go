@@ -33,7 +33,8 @@ const modelClusterID = "model"
 
 // clusterModel models a cluster: which services run on which host, the members of etcd, and which nodes are drained.
 type clusterModel struct {
-	t *testing.T
+	prover passingProver
+	t      *testing.T
 	*scenario
 	trial
 	start time.Time

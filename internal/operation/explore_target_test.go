@@ -105,7 +105,8 @@ func (w *clusterModel) run(op engine.Operation) error {
 			defer cancel()
 		}
 	}
-	_, err := engine.Loop{Target: w, Events: w.record}.Run(ctx, modelledOperation{op, w})
+	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover}}
+	_, err := loop.Run(ctx, modelledOperation{op, w})
 	w.note("the run ends: %v", err)
 	switch {
 	case errors.Is(err, engine.ErrInterrupted) && ctx.Err() == nil:

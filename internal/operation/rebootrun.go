@@ -39,7 +39,8 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if err := r.awaitHosts(ctx, s, deadline); err != nil {
 		return nil, err
 	}
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask})
+	prover := newProver(s)
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover})
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +51,11 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	rebooted := map[string]bool{}
 	for name := range request.Hosts {
 		rebooted[name] = true
+	}
+	for _, f := range prover.Settle(ctx) {
+		if rebooted[f.Step.Host] {
+			return nil, explainReboot(fmt.Errorf("%s: %w", f.Step.Host, f.Err))
+		}
 	}
 	if err := status.AwaitPodNetwork(ctx, s, rebooted); err != nil {
 		return nil, explainReboot(err)

@@ -17,6 +17,8 @@ const RuntimeInUse = ""
 type CRI interface {
 	// Version returns the name and version of the runtime at any endpoint ("unix://…"), such as "containerd v2.4.2".
 	Version(ctx context.Context, endpoint string) (string, error)
+	// Images returns the names of all tagged images.
+	Images(ctx context.Context) ([]string, error)
 	// Pods returns the sandboxes, running or not, that have all the given labels.
 	Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error)
 	// Network returns the path of a Pod's network namespace. It is empty if the Pod uses the host network or its

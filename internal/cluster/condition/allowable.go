@@ -17,7 +17,7 @@ const (
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, KernelTooOld, MassRemoval,
-		ModuleMissing, PluginChange, PodsRejected, PortInUse, RuntimeDown}
+		ModuleMissing, PluginChange, PodsRejected, PortInUse, Regression, RuntimeDown}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
@@ -34,5 +34,6 @@ type Allowed struct {
 	Reasons []Reason
 }
 
-// Has reports whether refusals with the given reason are overridden.
-func (a Allowed) Has(r Reason) bool { return a.All || slices.Contains(a.Reasons, r) }
+// Has reports whether refusals with the given reason are overridden. A regression must be named, because scripts that
+// always pass --force would otherwise spread every bad change.
+func (a Allowed) Has(r Reason) bool { return a.All && r != Regression || slices.Contains(a.Reasons, r) }

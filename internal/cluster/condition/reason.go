@@ -64,6 +64,9 @@ const (
 
 // Nodes.
 const (
+	Regression        Reason = "Regression"        // something that worked on a host fails since a change
+	LoginFailed       Reason = "LoginFailed"       // a new SSH login fails
+	NodeFull          Reason = "NodeFull"          // a node has no room for another Pod or process
 	NodeUnregistered  Reason = "NodeUnregistered"  // the kubelet has not registered its node
 	DiskPressure      Reason = "DiskPressure"      // a node has too little disk space or too few inodes
 	MemoryPressure    Reason = "MemoryPressure"    // a node has too little memory

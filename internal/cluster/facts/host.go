@@ -19,6 +19,8 @@ type Host struct {
 	BootID string `json:"bootID"`
 	// Reboot describes whether the host needs a reboot, and the progress of a requested one.
 	Reboot Reboot `json:"reboot,omitzero"`
+	// Proofs is this host's copy of the list of changed hosts that have not passed their test.
+	Proofs Proofs `json:"proofs,omitzero"`
 	// Hostname is the kernel's host name.
 	Hostname string `json:"hostname"`
 	OS       OS     `json:"os"`

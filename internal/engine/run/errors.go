@@ -14,6 +14,8 @@ var ErrUnknown = errors.New("current state is unknown")
 // admission webhook whose node is down.
 type BlockedForNowError struct{ error }
 
+func (e BlockedForNowError) Unwrap() error { return e.error }
+
 // ErrHostLost is the error of a step that waits for a host with which the run has lost contact.
 var ErrHostLost = errors.New("became unreachable")
 

@@ -67,7 +67,8 @@ func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()
 
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
-		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate)}
+		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate),
+		proofs: map[string]*proof{}, proofEnds: make(chan proofEnd)}
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
@@ -153,5 +154,6 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		g.forgetRecovered(func(host string) bool { return left[host] })
 	}
 	e.leader = newLeader(e.order)
+	e.inheritProofs()
 	return e
 }

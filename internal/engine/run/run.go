@@ -35,6 +35,8 @@ type Options struct {
 	// Host connects to a host, or reconnects if the connection was lost, and acquires its lock. An error means that the
 	// host cannot be used. The context is canceled when the run is interrupted, but the returned Host stays usable.
 	Host func(ctx context.Context, name string) (Host, error)
+	// Prover, if not nil, tests each host after the steps that take turns in disruption groups.
+	Prover Prover
 	// Events receives the run's events.
 	Events event.Sink
 	// Waits, if not nil, is called with the hosts that are waiting and what they wait for, whenever that may have

@@ -24,6 +24,9 @@ type execution struct {
 	ready     []*node
 	result    Result
 
+	proofs    map[string]*proof // by host
+	proofEnds chan proofEnd
+
 	updates  chan stepUpdate
 	stopping bool
 
@@ -88,8 +91,10 @@ func (e *execution) run(ctx context.Context) error {
 				e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
 				ctx, cut := context.WithCancelCause(ctx)
 				n.cancel = cut
+				before := e.beginChange(n)
 				e.goroutines.Go(func() {
 					defer cut(nil)
+					before(ctx)
 					err := e.step(ctx, n)
 					if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
 						err = gone
@@ -97,6 +102,7 @@ func (e *execution) run(ctx context.Context) error {
 					e.updates <- stepUpdate{node: n, err: err}
 				})
 			}
+			active += e.startProofs()
 		}
 		if active == 0 {
 			if e.stopping || ctx.Err() != nil || !e.resolveStall() {
@@ -114,6 +120,10 @@ func (e *execution) run(ctx context.Context) error {
 		case <-interrupt:
 			interrupt = nil
 			e.interrupted()
+			changed = true
+		case end := <-e.proofEnds:
+			active--
+			e.endProof(end)
 			changed = true
 		case end := <-e.updates:
 			if end.lost {
@@ -134,7 +144,8 @@ func (e *execution) run(ctx context.Context) error {
 	if e.o.Waits != nil {
 		e.o.Waits(nil)
 	}
-	if slices.ContainsFunc(e.order, func(n *node) bool { return n.state == waiting || n.state == ready }) {
+	unstarted := func(n *node) bool { return n.state == waiting || n.state == ready }
+	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() {
 		e.result.Interrupted = true
 	}
 	return ctx.Err()
@@ -144,7 +155,7 @@ func (e *execution) run(ctx context.Context) error {
 // holding back the etcd leader's restart; if that is not the cause, it skips the blocked steps. Repairs queued behind
 // those steps may then proceed, and the next round retries the skipped steps. It reports whether anything changed.
 func (e *execution) resolveStall() bool {
-	if e.leader.drop() {
+	if e.leader.drop() || e.unblockProofs() {
 		return true
 	}
 	refused := e.ready
@@ -244,6 +255,7 @@ func (e *execution) end(end stepUpdate) {
 		e.markUnreachable(n.Host)
 	}
 	switch {
+	case e.endChange(n, end.err):
 	case errors.Is(end.err, ErrUnsafe) && !n.admitted:
 		n.returnSlots()
 	case n.until != nil && n.until.state < done && end.err == nil:

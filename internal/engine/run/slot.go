@@ -16,7 +16,7 @@ func (e *execution) next() *node {
 		e.ready = slices.Delete(e.ready, i, i+1)
 		if n.disruptive() {
 			e.leader.begin(n)
-			n.takeSlots()
+			n.takeSlots(e.proofs[n.Member()].holdsSlots())
 		}
 		return n
 	}
@@ -51,6 +51,9 @@ func (n *node) free() bool {
 
 // refusal returns why the limits of a step's disruption groups keep it from starting now, or "" if it may start.
 func (e *execution) refusal(n *node) string {
+	if why := e.proofRefusal(n); why != "" {
+		return why
+	}
 	if !n.disruptive() {
 		return ""
 	}
@@ -109,10 +112,11 @@ func (e *execution) refusalBy(g *group, n *node) string {
 }
 
 // takeSlots records that a disruptive step starts, and counts its host against its groups' limits of disrupted hosts.
-func (n *node) takeSlots() {
+// A repair does not join a turn that waits for its proof, because it may depend on the turn of the next host.
+func (n *node) takeSlots(awaitsProof bool) {
 	repairs := n.repairs()
 	for _, g := range n.groups {
-		if !repairs || g.holdsSlot(n.Member()) {
+		if !repairs || g.holdsSlot(n.Member()) && !awaitsProof {
 			g.take(n.Member(), n.trial())
 			n.slots = append(n.slots, g)
 		}

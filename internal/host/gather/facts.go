@@ -84,6 +84,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g.programs(&f)
 	g.network(&f)
 	f.Reboot = g.reboot(f)
+	g.json(facts.ProofsFile, &f.Proofs)
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.recordError(err)

@@ -139,6 +139,23 @@ func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 	return v.GetRuntimeName() + " " + v.GetRuntimeVersion(), nil
 }
 
+// Images returns the names of all tagged images.
+func (l *Local) Images(ctx context.Context) (names []string, err error) {
+	endpoint := l.InUse()
+	c, err := l.Conn(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	list, err := cri.NewImageServiceClient(c).ListImages(ctx, &cri.ListImagesRequest{})
+	if err != nil {
+		return nil, CRIError{endpoint, err}
+	}
+	for _, image := range list.GetImages() {
+		names = append(names, image.GetRepoTags()...)
+	}
+	return names, nil
+}
+
 // Pods lists the Pod sandboxes that have the given labels.
 func (l *Local) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
 	list, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListPodSandbox,

@@ -30,7 +30,7 @@ func (ResolverCopies) ID() resource.ID { return resource.ID{Kind: "resolver-copi
 // step.
 func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	content, _ := resource.ReadFile(env, r.Path)
-	wanted := nameServers(string(content))
+	wanted := NameServers(string(content))
 	if len(wanted) == 0 || slices.ContainsFunc(wanted, netip.Addr.IsLoopback) {
 		return nil // CoreDNS would not start with this file
 	}
@@ -50,7 +50,7 @@ func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri
 		corefile, _ := resource.ReadFile(env, p.Path("root/etc/coredns/Corefile"))
 		copied, err := resource.ReadFile(env, p.Path("root/etc/resolv.conf"))
 		return err != nil || !bytes.Contains(corefile, []byte("/etc/resolv.conf")) ||
-			currentServers(nameServers(string(copied)), wanted)
+			currentServers(NameServers(string(copied)), wanted)
 	})
 }
 
@@ -61,7 +61,8 @@ func currentServers(copied, wanted []netip.Addr) bool {
 		!slices.ContainsFunc(copied, func(a netip.Addr) bool { return !slices.Contains(wanted, a) })
 }
 
-func nameServers(resolvConf string) []netip.Addr {
+// NameServers returns the name servers in the content of a resolv.conf file.
+func NameServers(resolvConf string) []netip.Addr {
 	var list []netip.Addr
 	for line := range strings.Lines(resolvConf) {
 		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "nameserver" {

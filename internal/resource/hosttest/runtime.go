@@ -22,6 +22,8 @@ type Runtime struct {
 	Containers []*cri.Container
 	// Ended maps container IDs to their status.
 	Ended map[string]*cri.ContainerStatus
+	// Images lists the names of the images.
+	Images []string
 	// Refuses, if not nil, is returned by every call.
 	Refuses error
 }
@@ -54,6 +56,14 @@ func (r runtimes) Version(ctx context.Context, _ string) (string, error) {
 		return "", err
 	}
 	return "fake v1", nil
+}
+
+func (r runtimes) Images(ctx context.Context) ([]string, error) {
+	at, err := r.at(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return at.Images, nil
 }
 
 func (r runtimes) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -64,6 +65,7 @@ var probeKinds = kindsOf[resource.Probe](
 )
 
 var reportKinds = kindsOf[resource.Report](
+	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{},
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
 // PodReachReport probes targets from the network namespace of a Pod on the machine, as the Pod's containers would. Its
@@ -68,7 +69,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		return PodReachFound{}, err
 	}
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
-		return p.GetState() != cri.PodSandboxState_SANDBOX_READY ||
+		return p.GetState() != cri.PodSandboxState_SANDBOX_READY || p.GetLabels()[testpod.Label] != "" ||
 			slices.Contains(r.Restricted, p.GetMetadata().GetNamespace())
 	})
 	slices.SortStableFunc(pods, func(a, b *cri.PodSandbox) int {

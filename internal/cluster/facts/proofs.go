@@ -1,0 +1,47 @@
+package facts
+
+import "github.com/kubewright/kubewright/internal/cluster/condition"
+
+// ProofsFile holds the JSON form of Proofs on control plane and etcd hosts. It is not kept on the changed host itself,
+// because a bad change can lock Kubewright out of that host.
+const ProofsFile = "/var/lib/kubewright/history/proofs.json"
+
+// Proofs lists the hosts that were changed, and have not shown since that they still work.
+type Proofs struct {
+	// Serial grows with each write. An empty list is kept, so that it outranks the copy on a host that missed a write.
+	Serial  int                     `json:"serial"`
+	Pending map[string]PendingProof `json:"pending,omitempty"`
+}
+
+// PendingProof describes what worked on a host before a change. It is stored before the change starts.
+type PendingProof struct {
+	// Steps names the steps that changed the host, and Resources some of the resources that they changed.
+	Steps     []string `json:"steps"`
+	Resources []string `json:"resources,omitempty"`
+	// Canary is true if no other host of the disruption group had passed.
+	Canary bool `json:"canary,omitempty"`
+	// Passed lists the checks that passed before the change.
+	Passed []ProofCheck `json:"passed,omitempty"`
+	// MaxPods is the number of Pods that the node accepted.
+	MaxPods int64 `json:"maxPods,omitempty"`
+	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
+	Failure condition.Condition `json:"failure,omitzero"`
+	Pods    []string            `json:"pods,omitempty"`
+}
+
+// ProofCheck names one part of a host's proof.
+type ProofCheck string
+
+// The checks.
+const (
+	CheckLogin     ProofCheck = "login"
+	CheckNode      ProofCheck = "node"
+	CheckPressure  ProofCheck = "pressure"
+	CheckStart     ProofCheck = "start"
+	CheckPeerIPv4  ProofCheck = "peer-ipv4"
+	CheckPeerIPv6  ProofCheck = "peer-ipv6"
+	CheckService   ProofCheck = "service"
+	CheckDNS       ProofCheck = "dns"
+	CheckLog       ProofCheck = "log"
+	CheckReadyPods ProofCheck = "ready-pods"
+)

@@ -1,0 +1,42 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Query requests one report from a host, reconnecting if necessary, and decodes the result into a pointer.
+func (f *Fleet) Query(ctx context.Context, host string, r resource.Report, result any) error {
+	client, err := f.Reconnected(ctx, host)
+	if err != nil {
+		return err
+	}
+	found, err := client.Look(ctx, []resource.Report{r})
+	if err != nil {
+		return err
+	}
+	if why := found.Get(r.ID(), result); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// Login connects to a host as the next command would, and disconnects again. An open connection proves little, because
+// it outlives changes to sshd, sudo and firewalls. The error is an *agent.LostError if that connection is lost too.
+func (f *Fleet) Login(ctx context.Context, host string) error {
+	existing, err := f.Reconnected(ctx, host)
+	if err != nil {
+		return &agent.LostError{Host: host, Err: err}
+	}
+	stream, err := f.connect(ctx, f.members[host].host, func(string) {})
+	switch {
+	case err == nil:
+		_ = stream.Close() // the agent has started, which is all that matters
+	case !existing.Alive():
+		return &agent.LostError{Host: host, Err: err}
+	}
+	return err
+}

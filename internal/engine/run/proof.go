@@ -1,0 +1,243 @@
+package run
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// Prover shows that a host still works after a change. Its methods are called concurrently.
+type Prover interface {
+	// Covers reports whether changes to a host need a proof.
+	Covers(host string) bool
+	// Before records what works on a host, unless its proof is already pending. It never prevents the change.
+	Before(ctx context.Context, host string, c Change)
+	// After returns an error if something that worked before no longer does. The proof then stays pending, as it does
+	// if ctx is canceled.
+	After(ctx context.Context, host string) error
+	// Pending returns the hosts that have not passed since they were changed, also by earlier commands.
+	Pending() map[string]facts.PendingProof
+}
+
+// Change describes a step to a Prover.
+type Change struct {
+	// Step is the name that the step has on every host.
+	Step      string
+	Resources []string
+	// Canary is true if no host of the step's group has passed yet.
+	Canary bool
+}
+
+// ProofStep names a host's proof in events and failures.
+const ProofStep = "test after the change"
+
+// proof is the state of a changed host that has not passed yet. The host keeps its places in its groups until then. It
+// is tested only when none of its steps runs, because a node need not work between two steps of one change.
+type proof struct {
+	host string
+	// steps holds the trial names of the steps that changed the host.
+	steps  []string
+	canary bool
+	// stopAfter is the number of failed hosts at which the rollout in the host's group stops.
+	stopAfter int
+	// running lists the steps that are changing the host, and finished those that keep their slots for the proof.
+	running, finished []*node
+	// due is true if the host has changed since its last test began.
+	due bool
+	// cancel is not nil while the host is being tested.
+	cancel context.CancelFunc
+	failed bool
+
+	// inherited is true if an earlier run left the proof pending. Other hosts then wait with the same steps, so that
+	// repeating a command does not spread a bad change.
+	inherited bool
+	// remedies lists the host's steps in this plan, which may undo the change. The test waits for them.
+	remedies []*node
+	// yields is true if the other hosts go first after all, because the remedies depend on them.
+	yields bool
+}
+
+// proofEnd is the result of testing a host.
+type proofEnd struct {
+	proof *proof
+	err   error
+}
+
+// inheritProofs takes over the pending proofs, if the plan has a step that could depend on their results.
+func (e *execution) inheritProofs() {
+	hasTurn := func(n *node) bool { return n.state == waiting && (n.uncordons || len(n.groups) > 0) }
+	if e.o.Prover == nil || !slices.ContainsFunc(e.order, hasTurn) {
+		return
+	}
+	for host, pending := range e.o.Prover.Pending() {
+		if e.o.Prover.Covers(host) {
+			e.proofs[host] = &proof{host: host, steps: slices.Clone(pending.Steps), canary: pending.Canary, due: true,
+				inherited: true}
+		}
+	}
+	for _, n := range e.order {
+		if p := e.proofs[n.Member()]; p != nil && len(n.groups) > 0 {
+			p.stopAfter = n.groups[0].StopAfter
+			if n.state == waiting && n.change != nil && len(n.change.Changes) > 0 {
+				p.remedies = append(p.remedies, n)
+			}
+		}
+	}
+}
+
+// beginChange records that a step starts. It returns the call that must precede the step's work.
+func (e *execution) beginChange(n *node) (before func(context.Context)) {
+	host := n.Member()
+	p := e.proofs[host]
+	remedy := p != nil && slices.Contains(p.remedies, n)
+	if e.o.Prover == nil || len(n.slots) == 0 && !remedy || n.Leaves != "" || !e.o.Prover.Covers(host) {
+		return func(context.Context) {}
+	}
+	if g := n.groups[0]; p == nil {
+		p = &proof{host: host, canary: !g.succeeded, stopAfter: g.StopAfter}
+		e.proofs[host] = p
+	}
+	if p.cancel != nil {
+		p.cancel()
+		p.due = true
+	}
+	p.running, p.steps = append(p.running, n), append(p.steps, n.trial())
+	c := Change{Step: n.trial(), Canary: p.canary}
+	for _, r := range n.change.Changes {
+		c.Resources = append(c.Resources, r.Resource.String())
+	}
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(e.connecting, cancel)()
+		e.o.Prover.Before(ctx, host, c)
+	}
+}
+
+// endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
+func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
+	p := e.proofs[n.Member()]
+	if p == nil || !slices.Contains(p.running, n) {
+		return false
+	}
+	p.running = slices.DeleteFunc(p.running, func(other *node) bool { return other == n })
+	// A drain only prepares a change. A step that failed has already stopped the rollout.
+	if err != nil || n.until != nil {
+		return false
+	}
+	p.due = true
+	if keepsSlots = !p.awaitsRemedies(); keepsSlots {
+		p.finished = append(p.finished, n)
+	}
+	return keepsSlots
+}
+
+func (p *proof) holdsSlots() bool { return p != nil && len(p.finished) > 0 }
+
+func (p *proof) awaitsRemedies() bool {
+	return slices.ContainsFunc(p.remedies, func(n *node) bool { return n.state == waiting || n.state == ready })
+}
+
+// startProofs starts the tests that are due, and returns their number.
+func (e *execution) startProofs() (started int) {
+	for _, p := range e.proofs {
+		if !p.due || p.cancel != nil || len(p.running) > 0 || p.awaitsRemedies() {
+			continue
+		}
+		var ctx context.Context
+		ctx, p.cancel = context.WithCancel(e.connecting)
+		p.due = false
+		started++
+		e.goroutines.Go(func() { e.proofEnds <- proofEnd{p, e.o.Prover.After(ctx, p.host)} })
+	}
+	return started
+}
+
+func (e *execution) endProof(end proofEnd) {
+	p, err := end.proof, end.err
+	p.cancel()
+	if p.cancel = nil; p.due { // another step has changed the host
+		return
+	}
+	if err != nil && e.connecting.Err() != nil {
+		p.due, e.stopping = true, true
+		return
+	}
+	for _, n := range p.finished {
+		n.releaseSlots(err == nil)
+	}
+	p.finished, p.failed = nil, err != nil
+	id := plan.StepID{Host: p.host, Name: ProofStep}
+	e.result.Failed = slices.DeleteFunc(e.result.Failed, func(f Failure) bool { return f.Step == id })
+	if err == nil {
+		delete(e.proofs, p.host)
+		return
+	}
+	if agent.IsLost(err) {
+		e.markUnreachable(p.host)
+	}
+	if p.inherited { // the remedy may be elsewhere in the cluster, or may need another round
+		err = BlockedForNowError{err}
+	}
+	e.result.Failed = append(e.result.Failed, Failure{id, err})
+	e.event(event.Event{Kind: event.StepFailed, Host: p.host, Step: ProofStep, Error: err.Error()})
+}
+
+// proofRefusal returns why pending proofs keep a step from starting, or "" if they do not.
+func (e *execution) proofRefusal(n *node) string {
+	own := e.proofs[n.Member()]
+	switch {
+	case own != nil && n.uncordons && len(n.groups) == 0 && (own.due || own.cancel != nil || own.failed):
+		return own.host + " has not passed its test, and stays cordoned"
+	case len(e.proofs) == 0, len(n.groups) == 0, !n.disruptive(), n.repairs(), n.resumed():
+		return ""
+	case own != nil && (own.inherited || slices.Contains(own.steps, n.trial())):
+		return ""
+	}
+	var unproven []*proof
+	for _, p := range e.proofs {
+		if p != own && (p.failed || p.inherited && !p.yields) && slices.Contains(p.steps, n.trial()) {
+			unproven = append(unproven, p)
+		}
+	}
+	if !slices.ContainsFunc(unproven, func(p *proof) bool { return p.canary || len(unproven) >= p.stopAfter }) {
+		return ""
+	}
+	var hosts []string
+	for _, p := range unproven {
+		hosts = append(hosts, p.host)
+	}
+	slices.Sort(hosts)
+	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+}
+
+// unblockProofs handles an inherited proof whose remedies cannot start, and reports whether there was one. If a remedy
+// repeats a step of the suspect change, the cluster file has changed since, and other hosts may receive it first.
+// Otherwise the host is tested as it is.
+func (e *execution) unblockProofs() bool {
+	for _, host := range slices.Sorted(maps.Keys(e.proofs)) {
+		p := e.proofs[host]
+		if !p.awaitsRemedies() {
+			continue
+		}
+		corrects := func(n *node) bool { return n.state < running && n.until == nil && slices.Contains(p.steps, n.trial()) }
+		if !p.yields && slices.ContainsFunc(p.remedies, corrects) {
+			p.yields = true
+		} else {
+			p.remedies = nil
+		}
+		return true
+	}
+	return false
+}
+
+// proofsDue reports whether a changed host has not been tested.
+func (e *execution) proofsDue() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(e.proofs)), func(p *proof) bool { return p.due })
+}

@@ -1,0 +1,201 @@
+package run_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// prover takes three seconds for a test, which fails on the hosts for which broken returns true.
+type prover struct {
+	broken func(host string) bool
+
+	mu      sync.Mutex
+	pending map[string]facts.PendingProof
+	tests   int
+}
+
+func (*prover) Covers(string) bool { return true }
+
+func (p *prover) Pending() map[string]facts.PendingProof { return maps.Clone(p.pending) }
+
+func (p *prover) Before(_ context.Context, host string, c run.Change) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
+}
+
+func (p *prover) After(ctx context.Context, host string) error {
+	select {
+	case <-time.After(3 * time.Second):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.tests++; p.broken(host) {
+		return errors.New("no Pod starts")
+	}
+	delete(p.pending, host)
+	return nil
+}
+
+// provenLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
+// suspects have failed as canaries of the step "a".
+func provenLab(broken func(host string) bool, suspects ...string) (*lab, *prover) {
+	p := &prover{broken: broken, pending: map[string]facts.PendingProof{}}
+	for _, host := range suspects {
+		p.pending[host] = facts.PendingProof{Steps: []string{"a"}, Canary: true}
+	}
+	l := &lab{options: run.Options{Prover: p}, groups: []plan.Group{
+		{Name: "c", Members: []string{"c1", "c2", "c3"}, AtOnce: 1, StopAfter: 1},
+		{Name: "w", AtOnce: 4, Canary: true, StopAfter: 2}}}
+	for i := range 40 {
+		l.groups[1].Members = append(l.groups[1].Members, fmt.Sprint("w", i+1))
+	}
+	return l, p
+}
+
+func (l *lab) turn(host, name string, c plan.StepChange, prerequisites ...plan.StepID) {
+	s := plan.Step{StepID: id(host, name), Disruption: plan.Disruption{Group: host[:1]}}
+	if len(prerequisites) > 0 {
+		s.Requires = after(prerequisites...)
+	}
+	l.step(s, c)
+}
+
+// begun runs the plan, and returns the steps that began, in order.
+func (l *lab) begun(t *testing.T) (steps []string, r run.Result) {
+	synctest.Test(t, func(t *testing.T) { r, _ = l.run(t, t.Context()) })
+	for _, line := range l.log {
+		if _, step, is := strings.Cut(line, " begin "); is {
+			steps = append(steps, step)
+		}
+	}
+	return steps, r
+}
+
+func everywhere(string) bool { return true }
+func nowhere(string) bool    { return false }
+
+func TestRegressionOnACanaryStopsAllGroups(t *testing.T) {
+	for _, hosts := range [][]string{{"c1", "c2", "w1", "w2"}, {"w1", "w2", "w3", "c1"}} {
+		l, _ := provenLab(everywhere)
+		for _, host := range hosts {
+			l.turn(host, "a", disrupts)
+		}
+		steps, r := l.begun(t)
+		checkLines(t, "steps", steps, hosts[0]+" a")
+		checkLines(t, "failures", failures(r.Failed), hosts[0]+" test after the change: no Pod starts")
+	}
+}
+
+func TestLargeGroupToleratesARegressionAfterItsCanary(t *testing.T) {
+	l, _ := provenLab(func(host string) bool { return host == "w7" })
+	for _, host := range l.groups[1].Members {
+		l.turn(host, "a", disrupts)
+	}
+	if steps, r := l.begun(t); len(steps) != 40 || len(r.Failed) != 1 {
+		t.Errorf("%d steps began with the failures %v, want 40 with one", len(steps), r.Failed)
+	}
+}
+
+func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
+	l, p := provenLab(nowhere)
+	for _, host := range []string{"c1", "c2"} {
+		l.turn(host, "a", disrupts)
+		l.turn(host, "b", disrupts, id(host, "a"))
+	}
+	steps, _ := l.begun(t)
+	checkLines(t, "steps", steps, "c1 a", "c1 b", "c2 a", "c2 b")
+	if next := l.at("begin c2 a"); next != 5 || p.tests != 2 {
+		t.Errorf("c2 began after %d s, and %d tests ran; want 5 s and 2 tests", next, p.tests)
+	}
+}
+
+func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
+	for name, own := range map[string]plan.StepChange{"same file": {}, "further edit": disrupts} {
+		l, _ := provenLab(everywhere, "w1")
+		l.turn("c1", "a", disrupts)
+		l.turn("w2", "a", disrupts)
+		l.turn("w1", "a", own)
+		l.turn("w1", "cleanup", disrupts, id("w2", "a"))
+		l.turn("w3", "a", repairs)
+		steps, r := l.begun(t)
+		checkLines(t, name, slices.DeleteFunc(steps, func(s string) bool { return s == "w1 a" }), "w3 a")
+		checkLines(t, name, failures(r.Failed), "w1 test after the change: no Pod starts")
+	}
+}
+
+func TestRollbackStartsOnTheBrokenHost(t *testing.T) {
+	l, p := provenLab(nowhere, "w1")
+	l.turn("c1", "a", disrupts)
+	l.turn("w1", "a", disrupts)
+	steps, _ := l.begun(t)
+	checkLines(t, "steps", steps, "w1 a", "c1 a")
+	if len(p.pending) > 0 {
+		t.Errorf("proofs are still pending: %v", p.pending)
+	}
+}
+
+func TestRollbackMayStartOnHostsThatTheBrokenOneNeeds(t *testing.T) {
+	l, _ := provenLab(nowhere, "w1")
+	l.turn("c1", "a", disrupts)
+	l.turn("w1", "a", disrupts, id("c1", "a"))
+	steps, _ := l.begun(t)
+	checkLines(t, "steps", steps, "c1 a", "w1 a")
+}
+
+func TestBrokenNodeStaysCordoned(t *testing.T) {
+	for _, broken := range []bool{false, true} {
+		l, _ := provenLab(func(string) bool { return broken })
+		l.step(plan.Step{StepID: id("w1", "drain"),
+			Disruption: plan.Disruption{Group: "w", Until: id("w1", "uncordon")}}, disrupts)
+		l.turn("w1", "a", disrupts, id("w1", "drain"))
+		l.step(plan.Step{StepID: id("w1", "uncordon"), Order: plan.Order{Requires: after(id("w1", "a"))}}, adds)
+		l.begun(t)
+		if got, want := l.at("begin w1 uncordon"), map[bool]int{false: 5, true: -1}[broken]; got != want {
+			t.Errorf("broken=%t: the uncordon began at %d s, want %d", broken, got, want)
+		}
+	}
+}
+
+// A repaired etcd member becomes healthy only with a second one, whose host must be able to take its turn meanwhile.
+func TestRepairDoesNotDelayTheProofOfItsHost(t *testing.T) {
+	l, _ := provenLab(nowhere)
+	for _, host := range []string{"c1", "c2"} {
+		l.turn(host, "a", disrupts)
+		l.turn(host, "etcd", repairs, id(host, "a"))
+	}
+	l.apply = func(_ context.Context, s plan.StepID) error {
+		time.Sleep(map[string]time.Duration{"a": time.Second, "etcd": time.Minute}[s.Name])
+		return nil
+	}
+	if l.begun(t); l.at("begin c2 etcd") != 5 {
+		t.Errorf("the second repair did not begin after 5 s:\n%s", strings.Join(l.log, "\n"))
+	}
+}
+
+func TestInterruptLeavesTheProofPending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, p := provenLab(nowhere)
+		l.turn("c1", "a", disrupts)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		l.options.Interrupt = ctx.Done()
+		if r, _ := l.run(t, t.Context()); !r.Interrupted || len(r.Failed) > 0 || len(p.pending) != 1 {
+			t.Errorf("got %+v with the pending proofs %v, want an interrupt with one", r, p.pending)
+		}
+	})
+}

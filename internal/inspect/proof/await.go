@@ -1,0 +1,118 @@
+package proof
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+const (
+	// slowTime replaces timing.Recovery for what is slow on a healthy node too: an application that starts again, and
+	// a kubelet that backs off after an outage of the API.
+	slowTime = 5 * time.Minute
+	// longestPause limits the pause between attempts, which starts at a second and doubles.
+	longestPause = 8 * time.Second
+)
+
+// outcome is the result of testing a host after a change.
+type outcome struct {
+	Verdict
+	result Result
+	// unready holds the UIDs of some Pods that are no longer ready.
+	unready []string
+	// lost is set if the host is unreachable.
+	lost error
+}
+
+// await tests a host until all that worked before works again, or until its time is up.
+func (p *Prover) await(ctx context.Context, s *subject, pending facts.PendingProof) outcome {
+	start, announced := time.Now(), false
+	o := outcome{result: Result{}}
+	for pause := time.Second; ; pause = min(2*pause, longestPause) {
+		o = p.attempt(ctx, s, pending, o.result)
+		wait := pause
+		switch {
+		case ctx.Err() != nil, o.Failed() && time.Since(start) >= s.patience(pending, o):
+			return o
+		case !o.Failed():
+			// Kubelets notice failing Pods and a shortage of resources only at their next periodic check.
+			wait = timing.Hold - time.Since(s.changed)
+			if wait <= 0 || !pending.Canary || !o.result.passed(facts.CheckReadyPods) {
+				return o
+			}
+		case !announced:
+			announced = true
+			p.events(event.Event{Kind: event.Note, Host: s.name,
+				Message: "waiting for the host to work as before the change: " + o.Message})
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return o
+		}
+	}
+}
+
+// patience returns how long a failure may last before it counts.
+func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration {
+	switch {
+	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
+		return 0 // the host has had its time
+	case o.Inconclusive:
+		return timing.Patience
+	case o.Reason == condition.NotStarted, o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods:
+		return slowTime
+	}
+	return timing.Recovery
+}
+
+// attempt makes the checks that passed before the change. It does not repeat a login or a test Pod that passed in the
+// previous attempt.
+func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingProof, previous Result) (o outcome) {
+	c := p.tester.cluster
+	e := expectation{checks: pending.Passed, controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
+	e.onlyAPI = e.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
+	r := maps.Clone(previous)
+	if failed := judge(r, e); failed.Failed() && failed.Check != facts.CheckReadyPods {
+		clear(r)
+	}
+	if !r.passed(facts.CheckLogin) && slices.Contains(e.checks, facts.CheckLogin) {
+		r[facts.CheckLogin], o.lost = p.login(ctx, s.name)
+	}
+	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
+		state := p.tester.testNode(ctx, r, s.name, slices.Concat(s.stable, pending.Pods))
+		e.shrunk = state.MaxPods < pending.MaxPods
+		r[facts.CheckReadyPods] = condition.Condition{}
+		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
+			p.tester.testPod(ctx, r, s.name)
+		}
+		for _, pod := range state.Unready {
+			if s.expectsReady(pod, pending, state.BootID) && len(o.unready) < maxStored {
+				r[facts.CheckReadyPods], o.unready = cmp.Or(r[facts.CheckReadyPods], pod.Why), append(o.unready, pod.UID)
+			}
+		}
+	}
+	o.Verdict, o.result = judge(r, e), r
+	return o
+}
+
+// expectsReady reports whether a Pod that was ready counts against the host. A terminated Pod never recovers, so it
+// does not count if a reboot terminated it, or a change that has since been followed by another.
+func (s *subject) expectsReady(pod testpod.UnreadyPod, pending facts.PendingProof, bootID string) bool {
+	switch {
+	case !pod.Terminated:
+		return true
+	case slices.Contains(pending.Pods, pod.UID):
+		return s.changed.IsZero()
+	}
+	return bootID == s.bootID
+}

@@ -1,0 +1,244 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+const (
+	// reuseTime is how long a passed proof serves as the state before the host's next change.
+	reuseTime = 2 * time.Minute
+	// maxStored limits the resources and the Pods in a host's record.
+	maxStored = 5
+)
+
+// Prover implements run.Prover for one command.
+type Prover struct {
+	tester *Tester
+	record *record
+	events event.Sink
+	// accept turns regressions into warnings.
+	accept bool
+	hosts  map[string]*subject
+}
+
+// subject is a host that belonged to the running cluster when the command started.
+type subject struct {
+	name string
+	// address is the address that the node should have. It is empty if the host is no joined node.
+	address string
+
+	// mu is held during a test, and guards the remaining fields.
+	mu sync.Mutex
+	// changed is when the host's latest step started. It is zero if the host is unchanged since its last test.
+	changed time.Time
+	// stable holds the UIDs of the Pods that were ready before the change, in the boot with the ID bootID.
+	stable []string
+	bootID string
+	// last is the latest result without a failure, from the time passed.
+	last   Result
+	passed time.Time
+	// warned holds the checks that the user knows to be unproven.
+	warned []facts.ProofCheck
+}
+
+// NewProver returns a prover for the hosts as they are before a command changes them. If accept is set, regressions are
+// only warnings.
+func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink, accept bool) *Prover {
+	c = inventory.WithInternalAddresses(c, hosts)
+	// A renamed machine leaves under its old name, and joins as a new host.
+	renamed, hosts := inventory.RenamedHosts(c, hosts, nil), maps.Clone(hosts)
+	for name := range renamed {
+		hosts[name] = facts.Host{}
+	}
+	p := &Prover{tester: NewTester(f, c, hosts), record: &record{fleet: f, proofs: Stored(c, hosts)}, events: events,
+		accept: accept, hosts: map[string]*subject{}}
+	running := inventory.Bootstrapped(hosts)
+	for _, h := range c.Hosts {
+		of, reachable := hosts[h.Name]
+		_, pending := p.record.proofs.Pending[h.Name]
+		if of.Identity.Cluster != "" && (running || pending) || pending && !reachable {
+			p.hosts[h.Name] = &subject{name: h.Name}
+			if c.IsNode(h) && of.Kubernetes.Joined {
+				p.hosts[h.Name].address = cluster.NodeAddress(h)
+			}
+		}
+	}
+	for _, h := range c.CoreHosts() {
+		if hosts[h.Name].Identity.ClusterName == c.Name {
+			p.record.keepers = append(p.record.keepers, h.Name)
+		}
+	}
+	return p
+}
+
+// Covers implements run.Prover.
+func (p *Prover) Covers(host string) bool { return p.hosts[host] != nil }
+
+// Pending implements run.Prover.
+func (p *Prover) Pending() map[string]facts.PendingProof { return p.record.current().Pending }
+
+// Before implements run.Prover.
+func (p *Prover) Before(ctx context.Context, host string, change run.Change) {
+	s := p.hosts[host]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	pending, exists := p.Pending()[host]
+	switch {
+	case !exists:
+		pending = p.baseline(ctx, s)
+		pending.Canary = change.Canary
+	case s.changed.IsZero() && s.address != "": // the record of an earlier run does not list the ready Pods
+		state := p.tester.testNode(ctx, Result{}, host, nil)
+		s.stable, s.bootID = state.Stable, state.BootID
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	s.changed = time.Now()
+	if !slices.Contains(pending.Steps, change.Step) {
+		pending.Steps = append(slices.Clip(pending.Steps), change.Step)
+		pending.Resources = slices.Concat(pending.Resources, change.Resources)
+		pending.Resources = pending.Resources[:min(len(pending.Resources), maxStored)]
+		p.store(ctx, host, &pending)
+	}
+}
+
+// baseline finds out what works on a host, and warns of the rest.
+func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
+	r := Result{}
+	if time.Since(s.passed) < reuseTime {
+		maps.Copy(r, s.last)
+	} else {
+		r[facts.CheckLogin], _ = p.login(ctx, s.name)
+	}
+	if s.address != "" {
+		state := p.tester.testNode(ctx, r, s.name, nil)
+		s.stable, s.bootID, pending.MaxPods = state.Stable, state.BootID, state.MaxPods
+		if r.passed(facts.CheckNode) && !slices.Contains(state.Addresses, s.address) {
+			// The node works again only after other hosts have learned the address.
+			r[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
+		}
+		if !r.passed(facts.CheckNode) {
+			r = Result{facts.CheckLogin: r[facts.CheckLogin], facts.CheckNode: r[facts.CheckNode]}
+		} else if r[facts.CheckReadyPods] = (condition.Condition{}); !r.passed(facts.CheckStart) {
+			p.tester.testPod(ctx, r, s.name)
+		}
+	}
+	if v := r.Verdict(); v.Failed() && ctx.Err() == nil {
+		v.Condition = v.Prefixed("even before it, ")
+		p.warnUnproven(s, v)
+	}
+	pending.Passed = r.Passed()
+	return pending
+}
+
+// After implements run.Prover.
+func (p *Prover) After(ctx context.Context, host string) error {
+	s := p.hosts[host]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	pending, exists := p.Pending()[host]
+	if !exists {
+		return nil
+	}
+	start := time.Now()
+	o := p.await(ctx, s, pending)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	changed := !s.changed.IsZero()
+	s.changed, s.passed = time.Time{}, time.Time{}
+	failure := &RegressionError{Host: host, PendingProof: pending}
+	switch {
+	case o.lost != nil && !changed && !pending.Canary && !pending.Failure.Failed():
+		return nil // the change works on other hosts, so this one is only tested when it is back
+	case o.lost != nil:
+		failure.lost = o.lost
+	case o.Failed() && !o.Inconclusive:
+		failure.Failure, failure.Pods = o.Condition, o.unready
+	case o.Failed() && !changed && pending.Failure.Failed(): // nothing suggests that the known fault has ended
+	case o.Failed():
+		p.warnUnproven(s, o.Verdict)
+		failure = nil
+	default:
+		if failure = nil; !o.result.Verdict().Failed() {
+			s.last, s.passed = o.result, time.Now()
+		}
+		if pending.Canary && o.result.passed(facts.CheckStart) {
+			p.events(event.Event{Kind: event.Note, Host: host, Elapsed: time.Since(start),
+				Message: "a test Pod works as before the change"})
+		}
+	}
+	if failure != nil && !p.accept {
+		p.store(ctx, host, &failure.PendingProof)
+		return failure
+	}
+	if failure != nil {
+		p.events(event.Event{Kind: event.Warning, Host: host, Message: "continuing although " + failure.summary()})
+	}
+	p.store(ctx, host, nil)
+	return nil
+}
+
+// Settle tests the hosts whose proof is still pending when no changes remain, so that a broken host never counts as
+// success. It forgets hosts that were reset.
+func (p *Prover) Settle(ctx context.Context) []run.Failure {
+	hosts := slices.Sorted(maps.Keys(p.Pending()))
+	failures := make([]run.Failure, len(hosts))
+	var tests sync.WaitGroup
+	for i, host := range hosts {
+		if !p.Covers(host) {
+			p.store(ctx, host, nil)
+			continue
+		}
+		tests.Go(func() {
+			failures[i] = run.Failure{Step: plan.StepID{Host: host, Name: run.ProofStep}, Err: p.After(ctx, host)}
+		})
+	}
+	tests.Wait()
+	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
+}
+
+// login tries a new SSH login. The error is not nil if the host is unreachable altogether.
+func (p *Prover) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	err := p.tester.fleet.Login(ctx, host)
+	if err == nil {
+		return condition.Condition{}, nil
+	}
+	if agent.IsLost(err) {
+		lost = err
+	}
+	return condition.Newf(condition.LoginFailed, "", "a new SSH login fails: %v", err), lost
+}
+
+// store only warns of a failure, because a full disk must not prevent repairs.
+func (p *Prover) store(ctx context.Context, host string, pending *facts.PendingProof) {
+	if err := p.record.set(ctx, host, pending); err != nil {
+		p.events(event.Event{Kind: event.Warning, Host: host,
+			Message: fmt.Sprintf("a later run will not know whether this host passed its test: %v", err)})
+	}
+}
+
+func (p *Prover) warnUnproven(s *subject, v Verdict) {
+	if !slices.Contains(s.warned, v.Check) {
+		s.warned = append(s.warned, v.Check)
+		p.events(event.Event{Kind: event.Warning, Host: s.name,
+			Message: "the change cannot be fully tested: " + v.Message})
+	}
+}

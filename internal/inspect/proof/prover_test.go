@@ -1,0 +1,214 @@
+package proof
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// faults describes how the fake cluster responds. The zero value is a healthy cluster.
+type faults struct {
+	login, api error
+	start      condition.Reason
+	deadPorts  []uint16
+	fewerPods  int64
+	unready    bool
+	evicted    bool
+	rebooted   bool
+}
+
+type fakeFleet struct {
+	faults
+	pods     map[string]bool
+	warnings []string
+
+	mu     sync.Mutex
+	record []byte
+}
+
+func (f *fakeFleet) Login(context.Context, string) error { return f.login }
+
+func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.record = content
+	return nil
+}
+
+func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result any) error {
+	switch r := r.(type) {
+	case testpod.Node:
+		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
+			BootID: resource.YesNo(f.rebooted)}
+		if !f.unready && !f.evicted {
+			s.Stable = []string{"web"}
+		} else if slices.Contains(r.Watched, "web") {
+			s.Unready = []testpod.UnreadyPod{
+				{UID: "web", Terminated: f.evicted, Why: condition.New(condition.NotReady, "", "web is down")}}
+		}
+		*result.(*testpod.NodeState) = s
+	case testpod.Start:
+		if f.pods[r.Name] = true; f.start != "" {
+			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
+		}
+	case testpod.Delete:
+		delete(f.pods, r.Name)
+	case kubeapi.PodTargetsReport:
+		result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{
+			{Name: "a", Node: "c2", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.1.2:1")}},
+			{Name: "b", Node: "c3", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.2.2:2")}}}
+	case testpod.Reach:
+		list := result.(*[]measure.Reached)
+		for _, to := range append(r.Targets, measure.Target{At: netip.MustParseAddrPort("10.96.0.10:53")}) {
+			got := measure.Reached{Target: to}
+			if slices.Contains(f.deadPorts, to.At.Port()) {
+				got.Obstacle = measure.NoAnswer
+			}
+			*list = append(*list, got)
+		}
+	}
+	return f.api
+}
+
+// command returns the prover of a new command, which knows only what the hosts have stored.
+func (f *fakeFleet) command(t *testing.T, accept bool) *Prover {
+	spec, err := v1alpha1.Parse("", []byte(`apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: demo
+hosts:
+- {name: c1, address: 10.0.0.1, internalAddresses: [10.0.0.1], roles: [control-plane]}
+- {name: c2, address: 10.0.0.2, internalAddresses: [10.0.0.2], roles: [control-plane]}
+- {name: c3, address: 10.0.0.3, internalAddresses: [10.0.0.3], roles: [control-plane]}
+- {name: w1, address: 10.0.0.4, internalAddresses: [10.0.0.4], roles: [worker]}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster.Cluster{Cluster: spec}
+	h := facts.Host{Identity: facts.Identity{Cluster: "id", ClusterName: "demo"}}
+	h.Kubernetes.Formed = true
+	h.Kubernetes.Joined, h.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "digest"}
+	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
+		t.Fatal(err)
+	}
+	return NewProver(f, c, map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": h}, func(v event.Event) {
+		if v.Kind == event.Warning {
+			f.warnings = append(f.warnings, v.Message)
+		}
+	}, accept)
+}
+
+// change runs a command that changes a host, with the given effect.
+func (f *fakeFleet) change(t *testing.T, host string, after faults) error {
+	p := f.command(t, false)
+	p.Before(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
+	f.faults = after
+	return p.After(t.Context(), host)
+}
+
+func newFleet(before faults) *fakeFleet {
+	return &fakeFleet{faults: before, pods: map[string]bool{}, record: []byte("{}")}
+}
+
+func TestOnlyARegressionFails(t *testing.T) {
+	down := errors.New("connection refused")
+	stuck, denied := faults{start: condition.Starting}, faults{start: condition.Denied}
+	noDNS := faults{deadPorts: []uint16{53}}
+	for name, c := range map[string]struct {
+		host             string
+		before, after    faults
+		failure, warning string
+	}{
+		"healthy":               {host: "w1"},
+		"Pod stuck":             {host: "w1", after: stuck, failure: `since the step "kubelet", Starting`},
+		"stuck before":          {host: "w1", before: stuck, after: stuck, warning: "even before it, Starting"},
+		"another fault before":  {host: "w1", before: noDNS, after: stuck, failure: "Starting", warning: "resolve"},
+		"DNS":                   {host: "w1", after: noDNS, failure: "cannot resolve"},
+		"one peer":              {host: "w1", after: faults{deadPorts: []uint16{1}}},
+		"all peers":             {host: "w1", after: faults{deadPorts: []uint16{1, 2}}, failure: "reach a on c2"},
+		"Services":              {host: "w1", after: faults{deadPorts: []uint16{443, 9153}}, failure: "Service"},
+		"login":                 {host: "w1", after: faults{login: down}, failure: "from its console"},
+		"host lost":             {host: "w1", after: faults{login: &agent.LostError{Err: down}}, failure: "unreach"},
+		"API dead before":       {host: "c1", before: faults{api: down}, after: stuck, warning: "API is unavailable"},
+		"API dies":              {host: "w1", after: faults{api: down}, warning: "API is unavailable"},
+		"policy before":         {host: "c1", before: denied, after: denied, warning: "Denied"},
+		"new policy":            {host: "w1", after: denied, warning: "Denied"},
+		"own API server denies": {host: "c1", after: denied, failure: "Denied"},
+		"node fills up":         {host: "w1", after: faults{start: condition.NodeFull}, warning: "NodeFull"},
+		"node shrinks":          {host: "w1", after: faults{start: condition.NodeFull, fewerPods: 9}, failure: "Full"},
+		"Pod no longer ready":   {host: "w1", after: faults{unready: true}, failure: "web is down"},
+		"Pod unready before":    {host: "w1", before: faults{unready: true}, after: faults{unready: true}},
+		"Pod evicted":           {host: "w1", after: faults{evicted: true}, failure: "web is down"},
+		"Pod ended by a reboot": {host: "w1", after: faults{evicted: true, rebooted: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(c.before)
+			err := f.change(t, c.host, c.after)
+			if (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
+				t.Errorf("%s: got the error %v, want %q", name, err, c.failure)
+			}
+			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") || !strings.Contains(got, c.warning) {
+				t.Errorf("%s: got the warnings %q, want %q", name, got, c.warning)
+			}
+			if again := f.command(t, false).Settle(t.Context()); (len(again) == 0) != (err == nil) {
+				t.Errorf("%s: the next command finds %v after the error %v", name, again, err)
+			}
+			if len(f.pods) > 0 {
+				t.Errorf("%s: test Pods remain: %v", name, f.pods)
+			}
+		})
+	}
+}
+
+func TestKilledCommandLeavesItsProofToTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		f.command(t, false).Before(t.Context(), "w1", run.Change{Step: "kubelet"})
+		f.start = condition.Starting
+		if f.change(t, "w1", f.faults) == nil {
+			t.Error("the fault counts as older than the change")
+		}
+	})
+}
+
+func TestRegressionEnds(t *testing.T) {
+	evicted := faults{evicted: true}
+	for name, c := range map[string]struct {
+		then func(*testing.T, *fakeFleet)
+		ends bool
+	}{
+		"repair by hand": {func(_ *testing.T, f *fakeFleet) { f.faults = faults{} }, true},
+		"rollback":       {func(t *testing.T, f *fakeFleet) { _ = f.change(t, "w1", evicted) }, true},
+		"--allow":        {func(t *testing.T, f *fakeFleet) { f.command(t, true).Settle(t.Context()) }, true},
+		"dead API":       {func(_ *testing.T, f *fakeFleet) { f.faults = faults{api: errors.New("down")} }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(faults{})
+			if f.change(t, "w1", evicted) == nil {
+				t.Fatal("the regression was not found")
+			}
+			c.then(t, f)
+			if failed := f.command(t, false).Settle(t.Context()); (len(failed) == 0) != c.ends {
+				t.Errorf("%s: the next command finds %v, want ends=%t", name, failed, c.ends)
+			}
+		})
+	}
+}

@@ -1,0 +1,96 @@
+package proof
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// Stored returns the newest record of pending proofs, without the hosts that are no longer in the cluster file.
+func Stored(c *cluster.Cluster, hosts map[string]facts.Host) facts.Proofs {
+	var newest facts.Proofs
+	for _, h := range c.CoreHosts() {
+		if p := hosts[h.Name].Proofs; p.Serial > newest.Serial {
+			newest = p
+		}
+	}
+	pending := map[string]facts.PendingProof{}
+	for name, p := range newest.Pending {
+		if c.Host(name) != nil {
+			pending[name] = p
+		}
+	}
+	return facts.Proofs{Serial: newest.Serial, Pending: pending}
+}
+
+// record keeps the pending proofs on the control plane and etcd hosts. It is safe for concurrent use.
+type record struct {
+	fleet Fleet
+
+	mu     sync.Mutex
+	proofs facts.Proofs
+
+	// saving guards the remaining fields. Changes that arrive during a write share the next one.
+	saving  sync.Mutex
+	keepers []string
+	saved   int
+}
+
+func (r *record) current() facts.Proofs {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return facts.Proofs{Serial: r.proofs.Serial, Pending: maps.Clone(r.proofs.Pending)}
+}
+
+// set stores a host's pending proof, or removes it if p is nil. It fails if no host took the record.
+func (r *record) set(ctx context.Context, host string, p *facts.PendingProof) error {
+	r.mu.Lock()
+	r.proofs.Serial++
+	serial := r.proofs.Serial
+	if delete(r.proofs.Pending, host); p != nil {
+		r.proofs.Pending[host] = *p
+	}
+	r.mu.Unlock()
+
+	r.saving.Lock()
+	defer r.saving.Unlock()
+	if r.saved >= serial {
+		return nil
+	}
+	return r.save(context.WithoutCancel(ctx))
+}
+
+func (r *record) save(ctx context.Context) error {
+	proofs := r.current()
+	content, err := json.Marshal(proofs)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	failures := make([]error, len(r.keepers))
+	var writes sync.WaitGroup
+	for i, host := range r.keepers {
+		writes.Go(func() { failures[i] = r.fleet.WriteHistory(ctx, host, path.Base(facts.ProofsFile), content) })
+	}
+	writes.Wait()
+	if len(failures) > 0 && !slices.Contains(failures, nil) {
+		return fmt.Errorf("cannot write %s: %w", facts.ProofsFile, errors.Join(failures...))
+	}
+	// A dead host would delay every later write. Two copies are kept if possible.
+	for i, err := range slices.Backward(failures) {
+		if err != nil && len(r.keepers) > 2 {
+			r.keepers = slices.Delete(r.keepers, i, i+1)
+		}
+	}
+	r.saved = proofs.Serial
+	return nil
+}

@@ -1,0 +1,65 @@
+package proof
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// RegressionError reports that something which worked on a host fails since a change.
+type RegressionError struct {
+	Host string
+	facts.PendingProof
+	// lost is set if the host is unreachable now.
+	lost error
+}
+
+func (e *RegressionError) Error() string {
+	lines := []string{e.summary()}
+	if len(e.Resources) > 0 {
+		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
+	}
+	if e.lost != nil || e.Failure.Reason == condition.LoginFailed {
+		lines = append(lines, "Restore SSH access to "+e.Host+", for example from its console")
+	}
+	return strings.Join(append(lines, "If the change is not the cause, continue with --allow "+
+		string(condition.Regression)), "\n    ")
+}
+
+func (e *RegressionError) Unwrap() error { return e.lost }
+
+func (e *RegressionError) summary() string {
+	if !e.Failure.Failed() {
+		return "the host is unreachable since " + changeOf(e.PendingProof)
+	}
+	return "since " + changeOf(e.PendingProof) + ", " + e.Failure.Message
+}
+
+func changeOf(p facts.PendingProof) string {
+	var names []string
+	for _, step := range p.Steps {
+		names = append(names, fmt.Sprintf("%q", plan.DisplayName(step)))
+	}
+	return words.Plural(len(names), "the step ", "the steps ") + words.List(names, 5)
+}
+
+// Findings returns a finding for each host that failed its last test.
+func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.Finding) {
+	pending := Stored(c, hosts).Pending
+	for _, host := range slices.Sorted(maps.Keys(pending)) {
+		if p := pending[host]; p.Failure.Failed() {
+			findings = append(findings, plan.Finding{Host: host, Careful: true, Reason: condition.Regression,
+				Message: "a rollout stopped at this host: after " + changeOf(p) + ", " + p.Failure.Message,
+				Remedy: `Correct the cluster file or the host; "kubewright apply" then tests the host again. ` +
+					`"kubewright recover-config --last-healthy" prints the file from before the change`})
+		}
+	}
+	return findings
+}

@@ -1,0 +1,98 @@
+package proof
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+// checks lists the checks so that a cause precedes its effects.
+func checks() []facts.ProofCheck {
+	return []facts.ProofCheck{facts.CheckLogin, facts.CheckNode, facts.CheckPressure, facts.CheckStart,
+		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckService, facts.CheckDNS, facts.CheckLog,
+		facts.CheckReadyPods}
+}
+
+// Result holds the outcome of each check that was made. The zero condition means that it passed.
+type Result map[facts.ProofCheck]condition.Condition
+
+func (r Result) passed(check facts.ProofCheck) bool {
+	c, made := r[check]
+	return made && !c.Failed()
+}
+
+// Passed returns the checks that passed.
+func (r Result) Passed() []facts.ProofCheck {
+	return slices.DeleteFunc(checks(), func(check facts.ProofCheck) bool { return !r.passed(check) })
+}
+
+// Verdict returns the first failure of any check.
+func (r Result) Verdict() Verdict { return judge(r, expectation{checks: checks()}) }
+
+// addReached adds the results for the targets, followed by those for the Pod's name servers. A check passes if any of
+// its targets was reached, because the fault is then on the other side.
+func (r Result) addReached(targets []target, reached []measure.Reached) {
+	for i, got := range reached {
+		check := facts.CheckDNS
+		failure := condition.Newf(condition.LookupFailed, "", "a new Pod cannot resolve %s at %s: %s",
+			strings.TrimSuffix(got.Name, "."), got.At.Addr(), got.Why)
+		if i < len(targets) {
+			to := targets[i]
+			check = to.check
+			failure = condition.Newf(to.reason, "", "a new Pod cannot reach %s (%s): %s", to.name, to.at, got.Why)
+		}
+		if _, made := r[check]; got.Obstacle == "" {
+			r[check] = condition.Condition{}
+		} else if !made {
+			r[check] = failure
+		}
+	}
+}
+
+// Verdict is the failure that decides a test. The zero value means that the test passed.
+type Verdict struct {
+	condition.Condition
+	Check facts.ProofCheck
+	// Inconclusive is true if the failure prevented the test, and says nothing about the host.
+	Inconclusive bool
+}
+
+// expectation states which checks must pass, and which obstacles to a test a change on the host could have caused.
+type expectation struct {
+	checks []facts.ProofCheck
+	// controlPlane is true if the host's own API server admits the Pod, and onlyAPI if there is no other.
+	controlPlane, onlyAPI bool
+	// shrunk is true if the node accepts fewer Pods than before.
+	shrunk bool
+}
+
+// judge returns the first conclusive failure of an expected check, or else the first inconclusive one.
+func judge(r Result, e expectation) (v Verdict) {
+	for _, check := range e.checks {
+		switch c := r[check]; {
+		case !c.Failed():
+		case e.blamesHost(check, c):
+			return Verdict{Condition: c, Check: check}
+		case !v.Failed():
+			v = Verdict{Condition: c, Check: check, Inconclusive: true}
+		}
+	}
+	return v
+}
+
+func (e expectation) blamesHost(check facts.ProofCheck, c condition.Condition) bool {
+	switch c.Reason {
+	case condition.NotChecked:
+		return e.onlyAPI
+	case condition.NodeFull:
+		return e.shrunk || check != facts.CheckStart
+	case condition.Denied, condition.PolicyBroken:
+		return e.controlPlane
+	case condition.OverQuota, condition.WebhookFailed, condition.DependencyMissing, condition.NoResponse:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,213 @@
+// Package proof shows that a host works by using it: it logs in, and starts a Pod that must reach the cluster. Rollouts
+// compare the results before and after a change. The package knows no particular fault or setting.
+package proof
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// Fleet gives access to the hosts. It is implemented by fleet.Fleet.
+type Fleet interface {
+	// Query decodes the result of a report into a pointer.
+	Query(ctx context.Context, host string, r resource.Report, result any) error
+	// Login opens and closes a new connection. The error is an *agent.LostError if the existing one is lost too.
+	Login(ctx context.Context, host string) error
+	WriteHistory(ctx context.Context, host, name string, content []byte) error
+}
+
+const (
+	// queryTime limits a login or a request to a host. podTime replaces it for starting a Pod.
+	queryTime = 20 * time.Second
+	podTime   = 45 * time.Second
+	// maxPeers is the number of Pods on other nodes that a test Pod tries to reach.
+	maxPeers = 4
+)
+
+// Tester tests nodes with Pods. It is safe for concurrent use.
+type Tester struct {
+	fleet   Fleet
+	cluster *cluster.Cluster
+
+	mu sync.Mutex
+	// controlPlanes lists the hosts that make API requests. A host that fails moves to the end.
+	controlPlanes []string
+}
+
+// NewTester returns a tester for a cluster whose hosts have internal addresses.
+func NewTester(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host) *Tester {
+	t := &Tester{fleet: f, cluster: c}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if component.HasAPIServer(hosts[h.Name]) {
+			t.controlPlanes = append(t.controlPlanes, h.Name)
+		}
+	}
+	return t
+}
+
+// Test checks a node's conditions, and starts a Pod there if the node is Ready.
+func (t *Tester) Test(ctx context.Context, node string) Result {
+	r := Result{}
+	if t.testNode(ctx, r, node, nil); r.passed(facts.CheckNode) {
+		t.testPod(ctx, r, node)
+	}
+	return r
+}
+
+// testNode adds the checks of a node's conditions to a result.
+func (t *Tester) testNode(ctx context.Context, r Result, node string, watched []string) (state testpod.NodeState) {
+	if err := t.queryAPI(ctx, node, queryTime, &state, func(api kubeapi.API) resource.Report {
+		return testpod.Node{API: api, Name: node, Watched: watched}
+	}); err != nil {
+		r[facts.CheckNode] = notChecked(err)
+		return state
+	}
+	r[facts.CheckNode], r[facts.CheckPressure] = state.NotReady, state.Pressure
+	return state
+}
+
+// testPod adds the checks of a new Pod to a result.
+func (t *Tester) testPod(ctx context.Context, r Result, node string) {
+	var image string
+	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
+		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)
+		return
+	}
+	name := "kubewright-test-" + strings.ToLower(rand.Text()[:10])
+	defer func() { // if this fails, the Pod expires
+		_ = t.queryAPI(context.WithoutCancel(ctx), node, queryTime, new(bool), func(api kubeapi.API) resource.Report {
+			return testpod.Delete{API: api, Name: name}
+		})
+	}()
+	var pod testpod.Started
+	if err := t.queryAPI(ctx, node, podTime, &pod, func(api kubeapi.API) resource.Report {
+		return testpod.Start{API: api, Name: name, Node: node, Image: image}
+	}); err != nil {
+		pod.Failure = notChecked(err)
+	}
+	if r[facts.CheckStart] = pod.Failure; pod.Failure.Failed() {
+		return
+	}
+	r[facts.CheckLog] = pod.Log
+	if err := t.testNetwork(ctx, r, node, pod.UID); err != nil {
+		r[facts.CheckService] = notChecked(err)
+	}
+}
+
+// testNetwork adds the checks of a running Pod's network to a result.
+func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) error {
+	var peers kubeapi.PodTargets
+	if err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+		return kubeapi.PodTargetsReport{API: api}
+	}); err != nil {
+		return err
+	}
+	c := t.cluster
+	targets := targetsOf(c, node, peers.Pods)
+	reach := testpod.Reach{UID: uid, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Kubelet.ClusterDNS) > 0,
+		IPv6: c.ServiceAddress(1)[0].Is6()}
+	for _, to := range targets {
+		reach.Targets = append(reach.Targets, measure.Target{At: to.at})
+	}
+	var reached []measure.Reached
+	if err := t.query(ctx, node, queryTime, reach, &reached); err != nil {
+		return err
+	}
+	if reach.Resolve && len(reached) == len(targets) {
+		r[facts.CheckDNS] = condition.New(condition.LookupFailed, "", "a new Pod gets no name server")
+	}
+	r.addReached(targets, reached)
+	return nil
+}
+
+// target is an address that a test Pod should reach.
+type target struct {
+	check  facts.ProofCheck
+	reason condition.Reason
+	name   string
+	at     netip.AddrPort
+}
+
+// targetsOf returns the Pods and Services that a Pod on a node should reach.
+func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targets []target) {
+	pods = slices.DeleteFunc(slices.Clone(pods), func(p kubeapi.PodTarget) bool { return p.Node == node })
+	if len(pods) == 0 { // the Pods that any Pod may connect to are all on this node
+		for _, h := range c.Nodes() {
+			if a, err := netip.ParseAddr(cluster.NodeAddress(h)); err == nil && h.Name != node {
+				pods = append(pods, kubeapi.PodTarget{Name: "the kubelet", Node: h.Name,
+					At: []netip.AddrPort{netip.AddrPortFrom(a, 10250)}})
+			}
+		}
+	}
+	for _, p := range pods[:min(len(pods), maxPeers)] {
+		for _, at := range p.At {
+			check := facts.CheckPeerIPv4
+			if at.Addr().Is6() {
+				check = facts.CheckPeerIPv6
+			}
+			targets = append(targets, target{check, condition.ConnectionFailed, p.Name + " on " + p.Node, at})
+		}
+	}
+	targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable, "Service default/kubernetes",
+		netip.AddrPortFrom(c.ServiceAddress(1)[0], 443)})
+	// After a restart of the only API server, kube-proxy can lack the first Service's endpoint for minutes.
+	if !c.Addons.CoreDNS.Disabled {
+		targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable,
+			"Service kube-system/kube-dns", netip.AddrPortFrom(c.ServiceAddress(10)[0], 9153)})
+	}
+	return targets
+}
+
+// queryAPI sends a report to the control planes in turn, until one succeeds. Each uses only its own API server, and the
+// tested node goes first, so that a change to an API server is tested through that server.
+func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration, result any,
+	report func(kubeapi.API) resource.Report) error {
+	t.mu.Lock()
+	hosts := slices.Clone(t.controlPlanes)
+	t.mu.Unlock()
+	if slices.Contains(hosts, node) {
+		hosts = append([]string{node}, without(hosts, node)...)
+	}
+	err := errors.New("no control plane is reachable")
+	for _, host := range hosts {
+		api := kubeapi.API{Servers: []string{t.cluster.APIServer(*t.cluster.Host(host))}}
+		if err = t.query(ctx, host, limit, report(api), result); err == nil || ctx.Err() != nil {
+			return err
+		}
+		t.mu.Lock()
+		t.controlPlanes = append(without(t.controlPlanes, host), host)
+		t.mu.Unlock()
+	}
+	return fmt.Errorf("the API is unavailable: %w", err)
+}
+
+func (t *Tester) query(ctx context.Context, host string, limit time.Duration, r resource.Report, result any) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return t.fleet.Query(ctx, host, r, result)
+}
+
+func without(names []string, name string) []string {
+	return slices.DeleteFunc(names, func(other string) bool { return other == name })
+}
+
+func notChecked(err error) condition.Condition {
+	return condition.New(condition.NotChecked, "", err.Error())
+}

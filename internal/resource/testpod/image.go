@@ -1,0 +1,40 @@
+package testpod
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Image finds the newest pause image on a node, which is older than the bundle's until the node is upgraded. Its result
+// is the image's name.
+type Image struct{}
+
+const pause = "registry.k8s.io/pause:"
+
+// ID is the same on every host.
+func (Image) ID() resource.ID { return resource.ID{Kind: "test-pod-image", Name: "pause"} }
+
+// Look queries the container runtime.
+func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	names, err := env.CRI.Images(ctx)
+	if err != nil {
+		return nil, err
+	}
+	newest := ""
+	for _, name := range names {
+		if tag, is := strings.CutPrefix(name, pause); is && semver.Compare("v"+tag, "v"+newest) >= 0 {
+			newest = tag
+		}
+	}
+	if newest == "" {
+		return nil, errors.New("the container runtime has no pause image")
+	}
+	return pause + newest, nil
+}

@@ -1,0 +1,122 @@
+package testpod
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Node reads the state of a node and of the Pods on it. Its result is a NodeState.
+type Node struct {
+	API  kubeapi.API `json:"api"`
+	Name string      `json:"name"`
+	// Watched holds the UIDs of Pods that should be ready.
+	Watched []string `json:"watched,omitempty"`
+}
+
+// NodeState describes a node as the API shows it.
+type NodeState struct {
+	NotReady  condition.Condition `json:"notReady,omitzero"`
+	Pressure  condition.Condition `json:"pressure,omitzero"`
+	Addresses []string            `json:"addresses,omitempty"`
+	BootID    string              `json:"bootID,omitempty"`
+	MaxPods   int64               `json:"maxPods,omitempty"`
+	// Stable holds the UIDs of the Pods that are ready and can be expected to stay so.
+	Stable []string `json:"stable,omitempty"`
+	// Unready lists the watched Pods that are not ready, without those that are being deleted.
+	Unready []UnreadyPod `json:"unready,omitempty"`
+}
+
+// UnreadyPod is a Pod that is no longer ready.
+type UnreadyPod struct {
+	UID string `json:"uid"`
+	// Terminated is true if the Pod will never run again, for example after the kubelet evicted it.
+	Terminated bool                `json:"terminated,omitempty"`
+	Why        condition.Condition `json:"why"`
+}
+
+// crashLoopTime is how long a container must run until the kubelet forgets its crashes.
+const crashLoopTime = 10 * time.Minute
+
+// ID is named after the node.
+func (n Node) ID() resource.ID { return resource.ID{Kind: "test-pod-node", Name: n.Name} }
+
+// Look queries the API.
+func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := n.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	node, err := c.Node(ctx, n.Name, kube.Current)
+	if kube.IsNotFound(err) {
+		return NodeState{NotReady: condition.New(condition.NodeUnregistered, "", "the node is not registered")}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	pods, err := c.PodsOn(ctx, n.Name)
+	state, now := nodeState(node), env.Kernel.Now()
+	for _, pod := range pods {
+		switch uid := string(pod.UID); {
+		case pod.DeletionTimestamp != nil:
+		case isStable(pod, now):
+			state.Stable = append(state.Stable, uid)
+		case !kube.IsPodReady(pod) && slices.Contains(n.Watched, uid):
+			unready := unreadyPod(pod)
+			if len(state.Unready) == 0 { // only the first is shown
+				unready.Why.Message = c.Explain(ctx, unready.Why.Message, now, kube.PodRef(pod.Namespace, pod.Name))
+			}
+			state.Unready = append(state.Unready, unready)
+		}
+	}
+	return state, err
+}
+
+func nodeState(node *corev1.Node) NodeState {
+	s := NodeState{BootID: node.Status.NodeInfo.BootID, MaxPods: node.Status.Allocatable.Pods().Value()}
+	for _, a := range node.Status.Addresses {
+		s.Addresses = append(s.Addresses, a.Address)
+	}
+	if !kube.IsNodeReady(node) {
+		s.NotReady = condition.New(condition.NotReady, "",
+			"the node is not Ready: "+kube.OneLine(kube.NodeCondition(node, corev1.NodeReady).Message))
+	}
+	reasons := map[corev1.NodeConditionType]condition.Reason{corev1.NodeDiskPressure: condition.DiskPressure,
+		corev1.NodeMemoryPressure: condition.MemoryPressure, corev1.NodePIDPressure: condition.NodeFull}
+	for _, c := range node.Status.Conditions {
+		if reason, is := reasons[c.Type]; is && c.Status == corev1.ConditionTrue {
+			s.Pressure = condition.Newf(reason, "", "the node has %s: %s", c.Type, kube.OneLine(c.Message))
+		}
+	}
+	return s
+}
+
+// isStable reports whether a Pod is ready, is meant to keep running, and is not just between two crashes. Static Pods
+// are left to the probes of their steps.
+func isStable(pod *corev1.Pod, now time.Time) bool {
+	_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
+	return kube.IsPodReady(pod) && !static && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways &&
+		!slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+			last := s.LastTerminationState.Terminated
+			return last != nil && now.Sub(last.FinishedAt.Time) < crashLoopTime
+		})
+}
+
+func unreadyPod(pod *corev1.Pod) UnreadyPod {
+	terminated := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+	reason, message := condition.NotReady, fmt.Sprintf("Pod %s is no longer ready", kube.NameOf(pod))
+	if waiting := kube.FirstWaiting(pod); terminated {
+		reason, message = condition.Crashed, message+": "+resource.WithReason(pod.Status.Reason, pod.Status.Message)
+	} else if waiting.Failed() {
+		message += ": " + waiting.Message
+	}
+	return UnreadyPod{string(pod.UID), terminated, condition.New(reason, kube.NameOf(pod), kube.OneLine(message))}
+}

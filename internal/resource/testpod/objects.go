@@ -1,0 +1,64 @@
+package testpod
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+const (
+	// Label marks test Pods, so that other checks and users' policies can tell them apart. Nothing is deleted by it.
+	Label = "kubewright.dev/test-pod"
+
+	containerName = "test"
+	// lifetimeSeconds is the time after which Kubernetes removes the Pod of a command that was killed.
+	lifetimeSeconds int64 = 90
+)
+
+func podRef(name string) kube.Ref { return kube.PodRef(metav1.NamespaceSystem, name) }
+
+func ownerRef(name string) kube.Ref {
+	return kube.Ref{APIVersion: "batch/v1", Kind: "Job", Namespace: metav1.NamespaceSystem, Name: name}
+}
+
+// create creates the Pod. Pods have no time to live, so its owner is a Job that starts nothing and then expires. The
+// Job does not create the Pod itself, because the controller manager may just be electing a leader.
+func (s Start) create(ctx context.Context, c *kube.Client) error {
+	owner := object(ownerRef(s.Name), map[string]any{"parallelism": int64(0), "completions": int64(1),
+		"activeDeadlineSeconds": lifetimeSeconds, "ttlSecondsAfterFinished": int64(0),
+		"template": map[string]any{"spec": s.podSpec()}})
+	owner, err := c.Apply(ctx, owner, false)
+	if err != nil {
+		return err
+	}
+	pod := object(podRef(s.Name), s.podSpec())
+	pod.SetOwnerReferences([]metav1.OwnerReference{
+		{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})
+	_, err = c.Apply(ctx, pod, false)
+	return err
+}
+
+// podSpec meets the restricted Pod Security Standard. It requests no resources and has no priority, so that it fits on
+// a busy node and never displaces another Pod.
+func (s Start) podSpec() map[string]any {
+	return map[string]any{
+		"nodeName": s.Node, "restartPolicy": "Never", "enableServiceLinks": false,
+		"terminationGracePeriodSeconds": int64(1),
+		"tolerations":                   []any{map[string]any{"operator": "Exists"}},
+		"securityContext": map[string]any{"runAsNonRoot": true, "runAsUser": int64(65535),
+			"seccompProfile": map[string]any{"type": "RuntimeDefault"}},
+		"containers": []any{map[string]any{
+			"name": containerName, "image": s.Image, "imagePullPolicy": "IfNotPresent",
+			"securityContext": map[string]any{"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
+				"capabilities": map[string]any{"drop": []any{"ALL"}}},
+		}},
+	}
+}
+
+func object(r kube.Ref, spec map[string]any) *unstructured.Unstructured {
+	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind, "spec": spec,
+		"metadata": map[string]any{"namespace": r.Namespace, "name": r.Name, "labels": map[string]any{Label: "true"}}}}
+}

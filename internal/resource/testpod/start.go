@@ -1,0 +1,159 @@
+// Package testpod contains the requests with which a node is tested: starting a small Pod, using its network, and
+// deleting it. They are sent as reports, because they are no part of the desired state, need no lock, and leave nothing
+// behind. The package does not decide when a node is tested, or what a failure means.
+package testpod
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+const (
+	// startTime is how long a Pod may take to start. It needs about a second, because its image is on the node.
+	startTime = 20 * time.Second
+	// stopTime is how long the kubelet may take to confirm that the Pod has stopped.
+	stopTime = 5 * time.Second
+	// pollEvery is the interval at which the Pod is read.
+	pollEvery = 200 * time.Millisecond
+)
+
+// Start creates a test Pod, waits until it runs, and reads its log. Its result is a Started.
+type Start struct {
+	API kubeapi.API `json:"api"`
+	// Name must be unique, so that concurrent commands do not use each other's Pods.
+	Name  string `json:"name"`
+	Node  string `json:"node"`
+	Image string `json:"image"`
+}
+
+// Started describes a test Pod. The other fields are set only if Failure is not.
+type Started struct {
+	Failure condition.Condition `json:"failure,omitzero"`
+	UID     string              `json:"uid,omitempty"`
+	// Log is the reason why the API server cannot read the Pod's log.
+	Log condition.Condition `json:"log,omitzero"`
+}
+
+// ID is named after the Pod.
+func (s Start) ID() resource.ID { return resource.ID{Kind: "test-pod-start", Name: s.Name} }
+
+// Look returns an error only if the API does not work.
+func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := s.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.create(ctx, c); err != nil {
+		rejection := kube.Rejection(err)
+		if rejection.Reason == condition.NotChecked {
+			if kube.IsTransient(err) {
+				return nil, err
+			}
+			rejection.Reason = condition.Denied
+		}
+		return Started{Failure: rejection.Prefixed("the API rejects a new Pod: ")}, nil
+	}
+	pod, failure, err := s.await(ctx, env, c)
+	if err != nil || failure.Failed() {
+		return Started{Failure: failure}, err
+	}
+	started := Started{UID: string(pod.UID)}
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	if _, err := c.Log(ctx, pod.Namespace, pod.Name, containerName, false, 1); err != nil {
+		started.Log = condition.Newf(condition.ConnectionFailed, "kubelet",
+			"the API server cannot get logs from the kubelet: %v", err)
+	}
+	return started, nil
+}
+
+// await waits until the Pod runs, or returns Kubernetes' reason why it does not.
+func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*corev1.Pod, condition.Condition, error) {
+	var pod *corev1.Pod
+	ref := podRef(s.Name)
+	_, err := resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
+		current, err := kube.Read[corev1.Pod](ctx, c, ref)
+		if err != nil {
+			return "", err
+		}
+		pod = current
+		if state := stateOf(pod); state.Is(condition.NotStarted, condition.Starting) {
+			return state.Message, nil
+		}
+		return "", nil
+	})
+	if err != nil || pod == nil {
+		return nil, condition.New(condition.NotChecked, "", "the API did not return the test Pod in time"), err
+	}
+	state := stateOf(pod)
+	if state.Failed() {
+		state = condition.New(state.Reason, "",
+			"a new Pod does not start: "+c.Explain(ctx, state.Message, env.Kernel.Now(), ref))
+	}
+	return pod, state, nil
+}
+
+// stateOf returns the reason why a test Pod does not run.
+func stateOf(pod *corev1.Pod) condition.Condition {
+	for _, s := range pod.Status.ContainerStatuses {
+		if s.Name == containerName && s.State.Running != nil {
+			return condition.Condition{}
+		}
+		if t := s.State.Terminated; t != nil && pod.Status.Reason == "" {
+			return condition.New(condition.Crashed, "", kube.OneLine(resource.WithReason(t.Reason, t.Message)))
+		}
+	}
+	message := kube.OneLine(resource.WithReason(pod.Status.Reason, pod.Status.Message))
+	switch waiting := kube.FirstWaiting(pod); {
+	case strings.HasPrefix(pod.Status.Reason, "OutOf"):
+		return condition.New(condition.NodeFull, "", message)
+	case pod.Status.Phase == corev1.PodFailed:
+		return condition.New(condition.ContainerFailed, "", message)
+	case waiting.Failed():
+		return waiting
+	}
+	return condition.New(condition.NotStarted, "", "the kubelet does not report on it")
+}
+
+// Delete deletes a test Pod and its owner, if they exist. Its result is true.
+type Delete struct {
+	API  kubeapi.API `json:"api"`
+	Name string      `json:"name"`
+}
+
+// ID is named after the Pod.
+func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", Name: d.Name} }
+
+// Look waits for the kubelet to release the Pod's address, because a restart or a reboot may follow at once.
+func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := d.API.Open(ctx, env)
+	if err == nil {
+		err = c.Delete(ctx, podRef(d.Name))
+	}
+	if err == nil {
+		err = c.Delete(ctx, ownerRef(d.Name))
+	}
+	if err != nil {
+		return nil, err
+	}
+	var remaining *corev1.Pod
+	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
+		pod, err := kube.Read[corev1.Pod](ctx, c, podRef(d.Name))
+		if err == nil {
+			remaining = pod
+		}
+		return "the test Pod is terminating", err
+	})
+	if kube.IsNotFound(err) || remaining == nil {
+		return true, nil
+	}
+	return true, c.DeleteNow(ctx, remaining)
+}
