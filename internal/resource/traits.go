@@ -1,11 +1,14 @@
 package resource
 
 // Traits tell the engine and the agent how to treat a kind of resource. Every kind states them when it is registered in
-// package kinds. The zero value of each field is invalid, so none can be forgotten.
+// package kinds. The zero values of the first three fields are invalid, so none can be forgotten.
 type Traits struct {
 	Scope     Scope
 	Risk      Risk
 	UndoOrder UndoOrder
+	// Passive is true if changing or removing the resource cannot by itself affect Pods or logins, and so needs no
+	// rollout.
+	Passive bool
 }
 
 // Valid reports whether all traits are stated.

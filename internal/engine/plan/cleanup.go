@@ -12,7 +12,7 @@ const CleanUp = "no longer wanted"
 
 // cleanUp adds the step that removes a host's orphaned resources. That step runs after the host's other steps, and
 // after the steps that replace these resources. If a removal stops a running service, the step counts against the limit
-// of disrupted hosts, and the host must be healthy afterwards.
+// of disrupted hosts, and the host must be healthy afterwards. Other removals roll if the host's changes do.
 func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, replaced map[resource.ID][]StepID) {
 	if len(ids) == 0 {
 		return
@@ -20,6 +20,7 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 	s := Step{StepID: StepID{host, CleanUp}}
 	for _, before := range steps {
 		s.Requires = append(s.Requires, After(before.StepID))
+		s.Rollout = cmp.Or(s.Rollout, before.Rollout)
 	}
 	for _, id := range ids {
 		if by := replaced[id]; len(by) > 0 {

@@ -27,6 +27,9 @@ func (t *textWriter) overview(p *Plan) {
 	for _, r := range rows {
 		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.hostsText(p), r.changesText())
 	}
+	if slices.ContainsFunc(rows, (*stepRow).rolls) {
+		t.rollout(p)
+	}
 }
 
 // warnings writes the destructive changes, and problems outside Kubewright's control, which even a plan without changes
@@ -62,7 +65,10 @@ type stepRow struct {
 	name                              string
 	hosts                             []string
 	create, update, remove, unhealthy int
+	rolling                           int // number of hosts that take turns
 }
+
+func (r *stepRow) rolls() bool { return r.rolling > 1 }
 
 func byStep(p *Plan) []*stepRow {
 	rows := map[string]*stepRow{}
@@ -83,6 +89,9 @@ func byStep(p *Plan) []*stepRow {
 		r.create, r.update, r.remove = r.create+create, r.update+update, r.remove+remove
 		if len(s.Changes) == 0 {
 			r.unhealthy++
+		}
+		if s.Rolls() {
+			r.rolling++
 		}
 	}
 	return order
@@ -109,6 +118,9 @@ func (r *stepRow) changesText() string {
 		if n.n > 0 {
 			all = append(all, fmt.Sprintf("%d %s", n.n, n.what))
 		}
+	}
+	if r.rolls() {
+		all = append(all, "rolling")
 	}
 	return strings.Join(all, ", ")
 }

@@ -54,6 +54,10 @@ type Disruption struct {
 	// disrupts no host. The limits of OtherGroups must also allow the step to start.
 	Group       string
 	OtherGroups []string
+	// Rollout names the group in which the step takes its turn even if it stops no service; see StepChange.Rolls.
+	Rollout string
+	// KillsPods marks a repair that stops Pods which have outlived the broken service.
+	KillsPods bool
 	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
 	// unreachable.
 	About string

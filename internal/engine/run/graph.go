@@ -28,8 +28,12 @@ type node struct {
 	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
 	slots  []*group // groups whose limit of disrupted hosts this step counts against
-	state  state
-	err    error
+	// rollout is the group in which the step takes its turn if it rolls (plan.StepChange.Rolls), and nil otherwise.
+	rollout *group
+	// wasUnhealthy reports whether the plan found the host of a rolling step unhealthy in any group.
+	wasUnhealthy bool
+	state        state
+	err          error
 	// taint is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run, despite
 	// that failure.
 	taint *becauseError
@@ -136,6 +140,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 				n.groups = append(n.groups, g)
 			}
 		}
+		e.joinRollout(n)
 		for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
 			if other := e.nodes[id]; other != nil {
 				n.affects = append(n.affects, other)

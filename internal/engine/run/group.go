@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,11 +16,13 @@ type group struct {
 	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step names or reasonUnreachable. A
 	// host without reasons counts as healthy.
 	unhealthy map[string]map[string]bool
-	disrupted map[string]int // by host that was healthy before: number of steps that are disrupting it
+	occupied  map[string]int // by host: number of steps that hold its slot
+	disrupted map[string]int // like occupied, but without rolling steps
 	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
-	succeeded bool    // whether any host in the group has recovered from a disruption
-	trials    *trials // outcomes of steps, shared by all host groups
+	succeeded bool            // whether any host in the group has recovered from a disruption
+	passed    map[string]bool // like succeeded, but by step name
+	trials    *trials         // outcomes of steps, shared by all host groups
 	// restarts holds a token for each escalation that is restarting a service. Unlike the other fields, it is used by
 	// the goroutines of steps.
 	restarts chan struct{}
@@ -69,11 +72,7 @@ func (t *trials) begin(step, group string) {
 	t.running[step][group]++
 }
 
-func (t *trials) end(step, group string) {
-	if t.running[step][group]--; t.running[step][group] == 0 {
-		delete(t.running[step], group)
-	}
-}
+func (t *trials) end(step, group string) { decrement(t.running[step], group) }
 
 // reasonUnreachable marks a host that cannot be reached. Its disruption group does not count the host as available,
 // although it may be healthy.
@@ -84,6 +83,7 @@ const reasonUnreachable = ""
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
 		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
+		occupied: map[string]int{}, passed: map[string]bool{},
 		trials: all, restarts: make(chan struct{}, max(1, g.AtOnce)),
 	}
 	for _, m := range g.Members {
@@ -135,15 +135,36 @@ func (g *group) broken(host, step string) []string {
 // refusal returns why a step may not disrupt a host now, or "" if it may. The group's minimum number of healthy hosts
 // is checked only if counted is true.
 func (g *group) refusal(host, step string, counted bool) string {
-	broken, tooFew := g.broken(host, step), g.tooFew(host)
-	switch {
-	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
-		return words.Join(broken, 5) + " failed, so no more hosts are disrupted"
-	case counted && tooFew != "":
-		return tooFew
-	case len(g.disrupted) >= g.AtOnce:
-		return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
-	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
+	why := g.tooManyFailed(g.broken(host, step))
+	if why == "" && counted {
+		why = g.tooFew(host)
+	}
+	return cmp.Or(why, g.turnRefusal(host, step))
+}
+
+// tooManyFailed returns a message if the given failed hosts stop the rollout. Otherwise it returns "".
+func (g *group) tooManyFailed(broken []string) string {
+	if g.StopAfter == 0 || len(broken) < g.StopAfter {
+		return ""
+	}
+	return words.Join(broken, 5) + " failed, so no more hosts are disrupted"
+}
+
+// noSlot returns a message if a host needs a slot, and the given number of taken slots leaves none.
+func (g *group) noSlot(host string, taken int) string {
+	if g.holdsSlot(host) || taken < g.AtOnce {
+		return ""
+	}
+	return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
+}
+
+// turnRefusal returns why a step must wait for other hosts, or "" if it is the given host's turn.
+func (g *group) turnRefusal(host, step string) string {
+	switch full := g.noSlot(host, len(g.occupied)); {
+	case full != "":
+		return full
+	case g.Canary && !g.succeeded && len(g.occupied) > 0 && !g.holdsSlot(host),
+		g.Canary && !g.passed[step] && g.trials.running[step][g.Name] > 0:
 		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
 	case g.trials.canaryInOtherGroup(step, g.Name):
 		return "the canary host must finish this step first"
@@ -170,29 +191,39 @@ func (g *group) tooFew(host string) string {
 		others, words.Plural(others, "is", "are"))
 }
 
-// holdsSlot reports whether a step is disrupting a host already.
-func (g *group) holdsSlot(host string) bool { return g.disrupted[host] > 0 }
+// holdsSlot reports whether a host counts against the group's limit already.
+func (g *group) holdsSlot(host string) bool { return g.occupied[host] > 0 }
 
-// take counts a host against the group's limit of concurrently disrupted hosts. Several steps on the same host count
-// once.
-func (g *group) take(host, step string) {
-	g.disrupted[host]++
-	g.trials.begin(step, g.Name)
+// isDisrupted reports whether a host holds its slot for a step that passed the checks for a disruption.
+func (g *group) isDisrupted(host string) bool { return g.disrupted[host] > 0 }
+
+// take counts a step's host against the group's limit. Several steps on the same host count once.
+func (g *group) take(n *node) {
+	g.occupied[n.Member()]++
+	if n.rollout == nil {
+		g.disrupted[n.Member()]++
+	}
+	g.trials.begin(n.trial(), g.Name)
+	n.slots = append(n.slots, g)
 }
 
-func (g *group) release(host, step string) {
-	if g.disrupted[host]--; g.disrupted[host] == 0 {
-		delete(g.disrupted, host)
+func (g *group) release(n *node) {
+	decrement(g.occupied, n.Member())
+	if n.rollout == nil {
+		decrement(g.disrupted, n.Member())
 	}
-	g.trials.end(step, g.Name)
+	g.trials.end(n.trial(), g.Name)
 }
 
-// end records the outcome of a step. The argument disrupted is true if the step counted against the group's limit of
-// disrupted hosts.
-func (g *group) end(host, step string, disrupted, success bool) {
-	if disrupted {
-		g.release(host, step)
+// decrement lowers a count, and deletes it at zero.
+func decrement(counts map[string]int, key string) {
+	if counts[key]--; counts[key] == 0 {
+		delete(counts, key)
 	}
+}
+
+// end records the outcome of a step. The argument tested is true if the outcome shows whether the change is good.
+func (g *group) end(host, step string, tested, success bool) {
 	if success {
 		delete(g.unhealthy[host], step)
 		delete(g.unhealthy[host], reasonUnreachable)
@@ -200,12 +231,13 @@ func (g *group) end(host, step string, disrupted, success bool) {
 		if len(g.unhealthy[host]) == 0 {
 			delete(g.failed, host) // the host has recovered from its failure in an earlier run
 		}
-		g.succeeded = g.succeeded || disrupted
-		g.trials.passed[step] = g.trials.passed[step] || disrupted
+		g.succeeded = g.succeeded || tested
+		g.passed[step] = g.passed[step] || tested
+		g.trials.passed[step] = g.trials.passed[step] || tested
 		return
 	}
 	g.markUnhealthy(host, step)
-	if disrupted {
+	if tested {
 		g.failed[host] = true
 		g.trials.recordFailure(step, host, g)
 	}

@@ -100,7 +100,7 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 		return func(context.Context) {}
 	}
 	if g := n.groups[0]; p == nil {
-		p = &proof{host: host, canary: !g.succeeded, stopAfter: g.StopAfter}
+		p = &proof{host: host, canary: !g.passed[n.trial()], stopAfter: g.StopAfter}
 		e.proofs[host] = p
 	}
 	if p.cancel != nil {
@@ -195,7 +195,7 @@ func (e *execution) proofRefusal(n *node) string {
 	switch {
 	case own != nil && n.uncordons && len(n.groups) == 0 && (own.due || own.cancel != nil || own.failed):
 		return own.host + " has not passed its test, and stays cordoned"
-	case len(e.proofs) == 0, len(n.groups) == 0, !n.disruptive(), n.repairs(), n.resumed():
+	case len(e.proofs) == 0, !n.takesTurn(), n.resumed():
 		return ""
 	case own != nil && (own.inherited || slices.Contains(own.steps, n.trial())):
 		return ""

@@ -14,7 +14,10 @@ func (e *execution) next() *node {
 		}
 		n := e.ready[i]
 		e.ready = slices.Delete(e.ready, i, i+1)
-		if n.disruptive() {
+		if n.rollout != nil {
+			n.rollout.take(n)
+			n.disrupts = n.disruptive() && !n.wasUnhealthy
+		} else if n.disruptive() {
 			e.leader.begin(n)
 			n.takeSlots(e.proofs[n.Member()].holdsSlots())
 		}
@@ -34,7 +37,9 @@ func (n *node) disruptive() bool { return n.until != nil || n.change.Disturbs() 
 // down reports whether the plan found the step's own service down, and the step has not succeeded since.
 func (n *node) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
 
-func (n *node) onUnhealthyHost() bool { return len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member()) }
+func (n *node) onUnhealthyHost() bool {
+	return n.wasUnhealthy || len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member())
+}
 
 // repairs reports whether a step restarts a service that is down. Such a step is exempt from the limit of disrupted
 // hosts. An unrelated failure on the same host does not count: a broken scheduler is no reason to restart a healthy
@@ -43,16 +48,23 @@ func (n *node) repairs() bool {
 	return n.onUnhealthyHost() && (n.down() || slices.ContainsFunc(n.affects, (*node).down))
 }
 
+// takesTurn reports whether a step that has work needs a slot in its groups.
+func (n *node) takesTurn() bool {
+	return n.rollout != nil || len(n.groups) > 0 && n.disruptive() && !n.repairs()
+}
+
 // free reports whether a step can run without raising the number of disrupted hosts in any group.
 func (n *node) free() bool {
-	return !n.disruptive() || n.repairs() ||
-		!slices.ContainsFunc(n.groups, func(g *group) bool { return !g.holdsSlot(n.Member()) })
+	return !n.takesTurn() || !slices.ContainsFunc(n.groups, func(g *group) bool { return !g.holdsSlot(n.Member()) })
 }
 
 // refusal returns why the limits of a step's disruption groups keep it from starting now, or "" if it may start.
 func (e *execution) refusal(n *node) string {
 	if why := e.proofRefusal(n); why != "" {
 		return why
+	}
+	if n.rollout != nil {
+		return n.rolloutRefusal()
 	}
 	if !n.disruptive() {
 		return ""
@@ -96,9 +108,9 @@ func (e *execution) drainRefusal(drain *node) string {
 func (e *execution) refusalBy(g *group, n *node) string {
 	host := n.Member()
 	switch {
-	case g.holdsSlot(host) && len(n.Restores)+len(n.Inherited.Probes) > 0:
+	case g.isDisrupted(host) && len(n.Restores)+len(n.Inherited.Probes) > 0:
 		return g.tooFew(host) // another host may have been lost during the drain
-	case g.holdsSlot(host), n.repairs():
+	case g.isDisrupted(host), n.repairs():
 		return ""
 	}
 	// Disrupting a host that is already unhealthy costs its group nothing, and this step may be needed to repair it, so
@@ -116,9 +128,8 @@ func (e *execution) refusalBy(g *group, n *node) string {
 func (n *node) takeSlots(awaitsProof bool) {
 	repairs := n.repairs()
 	for _, g := range n.groups {
-		if !repairs || g.holdsSlot(n.Member()) && !awaitsProof {
-			g.take(n.Member(), n.trial())
-			n.slots = append(n.slots, g)
+		if !repairs || g.isDisrupted(n.Member()) && !awaitsProof {
+			g.take(n)
 		}
 		g.markUnhealthy(n.Member(), n.trial())
 	}
@@ -128,7 +139,11 @@ func (n *node) takeSlots(awaitsProof bool) {
 // releaseSlots records that a step's disruption ended, and whether its host became healthy again.
 func (n *node) releaseSlots(healthy bool) {
 	for _, g := range n.groups {
-		g.end(n.Member(), n.trial(), slices.Contains(n.slots, g), healthy)
+		held := slices.Contains(n.slots, g)
+		if held {
+			g.release(n)
+		}
+		g.end(n.Member(), n.trial(), held && n.tests(healthy), healthy)
 	}
 	n.slots = nil
 }
@@ -136,7 +151,7 @@ func (n *node) releaseSlots(healthy bool) {
 // returnSlots stops counting a host as disrupted, without recording an outcome, for a step that changed nothing.
 func (n *node) returnSlots() {
 	for _, g := range n.slots {
-		g.release(n.Member(), n.trial())
+		g.release(n)
 	}
 	for _, g := range n.groups {
 		if g.Name != n.Group || len(n.change.Unhealthy) == 0 {

@@ -41,28 +41,39 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoInReverse},
 		[]resource.Resource{
-			files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.Identity{}, files.Program{},
-			files.OwnProgram{},
+			files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.Program{},
 			systemd.Unit{},
 			kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{},
 			kernel.Hostname{}, kernel.SELinux{}, firewall.Ports{}, firewall.Forwarding{},
 			firewall.FirewalldPolicy{},
 			ospackage.Packages{},
+			podnetwork.Calico{}, podnetwork.PodRangeFile{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoInReverse,
+			Passive: true},
+		[]resource.Resource{
+			files.Identity{}, files.OwnProgram{},
 			containerd.Images{},
 			docker.Images{},
 			collected.Images{},
-			podnetwork.Calico{},
 			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletCertificate{},
 			credential.KeyRecord{},
-			podnetwork.PodRangeFile{},
 			etcdmember.BackupFetched{},
+		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast,
+			Passive: true},
+		[]resource.Resource{
+			files.HostImage{}, // stopping units and removing rules needs its binaries
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast},
 		[]resource.Resource{
-			files.HostImage{},      // stopping units and removing rules needs its binaries
 			kernel.SELinuxLabels{}, // Kubewright's labelling rules must be removed first
 		},
 	},

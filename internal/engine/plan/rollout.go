@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+)
+
+// Rolls reports whether the step takes its turn in the group that Rollout names. Such a step stops no healthy cluster
+// service, so it needs no minimum of healthy hosts. A step that does stop one obeys the stricter limits of Group.
+func (s *StepChange) Rolls() bool {
+	switch {
+	case s.Rollout == "":
+		return false
+	case s.Repairs():
+		// Replicas that are down may recover only together. The outage checks stop healthy ones one at a time.
+		return s.KillsPods && s.Disturbs() && len(s.AllOutages()) == 0
+	case s.Group != "" && s.Disturbs():
+		return false
+	}
+	return slices.ContainsFunc(s.Changes, ResourceChange.affectsHost)
+}
+
+// affectsHost reports whether a change could break Pods or logins. An orphan in Kubewright's own directory cannot,
+// because only other resources refer to it.
+func (r ResourceChange) affectsHost() bool {
+	ownOrphan := r.Action == Remove && strings.HasPrefix(r.Resource.Name, resource.Dir+"/")
+	return !ownOrphan && !kinds.TraitsOf(r.Resource).Passive
+}
+
+// rollout explains the rows of the summary that are marked as rolling.
+func (t *textWriter) rollout(p *Plan) {
+	var limits []string
+	for _, g := range p.Groups {
+		if slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.Rollout == g.Name && s.Rolls() }) {
+			limits = append(limits, fmt.Sprintf("%d of the %s", g.AtOnce, g.Name))
+		}
+	}
+	t.printf("", "  Rolling changes reach one host first, then %s at a time.\n", strings.Join(limits, " and "))
+}
