@@ -165,7 +165,7 @@ func deferLast(p *plan.Plan, name string) (replaces bool) {
 		}
 		replaces = replaces || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
 			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
-				return c.What == "content"
+				return c.What == resource.WhatContent
 			})
 		})
 	}

@@ -20,13 +20,23 @@ type Change struct {
 	Why string `json:"why,omitempty"`
 	// Disturbs is set if the change briefly disrupts something that is running.
 	Disturbs bool `json:"disturbs,omitempty"`
-	// Action tells whether What is created or deleted. It is empty for other changes. Old and New are only displayed.
+	// Action tells what happens to What. It is empty for a change of a value. Old and New are only displayed.
 	Action Action `json:"action,omitempty"`
 	// Removes lists the parts of the cluster whose removal causes the change, or that are lost with it.
 	Removes []Subject `json:"removes,omitempty"`
 	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
 }
+
+// The values of Change.What that the engine acts on. They are part of the JSON output and of a saved plan's digest.
+const (
+	WhatPresent = "present"
+	WhatContent = "content"
+	WhatRestart = "restart"
+)
+
+// Creation returns the change that creates a whole resource.
+func Creation() Change { return Change{What: WhatPresent, Old: "absent", New: "present"} }
 
 // Triggers reports whether the changes require restarting the resource's consumers.
 func Triggers(changes []Change) bool {
@@ -52,6 +62,9 @@ type Action string
 const (
 	Create Action = "create"
 	Delete Action = "delete"
+	Start  Action = "start"
+	Stop   Action = "stop"
+	Load   Action = "load" // an image that containers cannot start from yet
 )
 
 // Subject is a part of a cluster that users add and remove as a whole.

@@ -19,7 +19,7 @@ func (t *textWriter) applicationChange(r ResourceChange) {
 	for _, c := range r.Changes {
 		color := ""
 		switch {
-		case r.Action == Create && c.What == "present":
+		case r.Action == Create && c.What == resource.WhatPresent:
 			continue
 		case c.Action == resource.Delete:
 			color = red

@@ -80,7 +80,7 @@ func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	for _, id := range ids {
 		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove,
 			stops: slices.Contains(running, id), Changes: []resource.Change{
-				{What: "present", Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
+				{What: resource.WhatPresent, Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
 	}
 	p.Steps, p.Graph = append(p.Steps, c), append(p.Graph, s)
 }

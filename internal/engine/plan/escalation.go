@@ -93,7 +93,7 @@ func (s *StepChange) failure(p resource.Probe) condition.Condition {
 // starts reports whether the step's changes start or restart the process that a unit or manifest defines.
 func (s *StepChange) starts(id resource.ID) bool {
 	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
-		activates := slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.New == "active" })
+		activates := slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.Action == resource.Start })
 		return r.Resource == id && (r.Action == Create || r.disturbs() || activates)
 	})
 }

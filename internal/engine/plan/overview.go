@@ -141,7 +141,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	case "pod-restart", "pod-inputs":
 		what = "static Pod " + id.Name
 	case "static-pods-gone":
-		what = "static Pod " + c.What
+		what, c.Action = "static Pod "+c.What, resource.Stop
 	case "resolver-copies":
 		what = id.Name
 	case "unit-stopped", "unit-inputs":
@@ -156,9 +156,9 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 		return fmt.Sprintf("Node %s is deleted", id.Name)
 	}
 	switch {
-	case c.New == "inactive":
+	case c.Action == resource.Stop:
 		what += " stops"
-	case c.What == "restart" || c.What == "content":
+	case c.What == resource.WhatRestart || c.What == resource.WhatContent:
 		what += " restarts"
 	default:
 		return fmt.Sprintf("%s: %s", id, c)

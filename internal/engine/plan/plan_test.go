@@ -265,9 +265,10 @@ func TestWarningsInColor(t *testing.T) {
 	steps = append(steps,
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "no longer wanted")}, Changes: []plan.ResourceChange{
 			change("unit-stopped", "haproxy.service", plan.Update, resource.Change{What: "state", Old: "active",
-				New: "inactive", Disturbs: true}),
+				New: "inactive", Action: resource.Stop, Disturbs: true}),
 			change("static-pods-gone", "kube-apiserver,kube-scheduler", plan.Update,
-				resource.Change{What: "kube-apiserver", Old: "active", New: "inactive", Disturbs: true}),
+				resource.Change{What: "kube-apiserver", Old: "active", New: "inactive", Action: resource.Delete,
+					Disturbs: true}),
 		}},
 		plan.StepChange{Step: plan.Step{StepID: id("c1", "drain w1"), Resources: []resource.Resource{evict}},
 			Changes: []plan.ResourceChange{

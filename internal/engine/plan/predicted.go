@@ -29,13 +29,16 @@ func predictRestarts(steps []StepChange, all resource.Observation) {
 				continue
 			}
 			s.Changes = append(s.Changes, ResourceChange{Resource: r.ID(), Action: Update, Changes: []resource.Change{{
-				What: "restart", Why: "it reads " + writers[w].String() + " only at startup", Disturbs: true}}})
+				What: resource.WhatRestart, Why: "it reads " + writers[w].String() + " only at startup",
+				Disturbs: true}}})
 			s.Escalations = s.escalations()
 		}
 	}
 }
 
-func writesContent(c resource.Change) bool { return c.What == "present" || c.What == "content" }
+func writesContent(c resource.Change) bool {
+	return c.What == resource.WhatPresent || c.What == resource.WhatContent
+}
 
 // changes reports whether the plan changes one of the step's resources.
 func (s *StepChange) changes(id resource.ID) bool {

@@ -195,7 +195,7 @@ func (t *textWriter) change(r ResourceChange) {
 	}
 	for _, c := range r.Changes {
 		// The "+" prefix already shows that a resource is new, so omit details that say only that.
-		if r.Action != Create || c.What != "present" && len(c.Lines) == 0 || c.Why != "" {
+		if r.Action != Create || c.What != resource.WhatPresent && len(c.Lines) == 0 || c.Why != "" {
 			color := ""
 			if c.Disturbs {
 				color = warningColor(r.Resource, r.Action)

@@ -1,15 +1,11 @@
 package doctor
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/container/docker"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -45,8 +41,7 @@ func (v *surveyResult) drift() []Drift {
 func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift {
 	d := Drift{Reason: driftReason(r.Resource), Host: step.Host, Step: step.Name, Resource: r.Resource.String(),
 		Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)], subject: r.Resource.Name}
-	images := []resource.ID{containerd.Images{}.ID(), crio.Images{}.ID(), docker.Images{}.ID()}
-	if slices.Contains(images, r.Resource) && containerd.LacksImage(c) {
+	if c.Action == resource.Load {
 		d.Reason, d.subject = condition.ImageMissing, c.What
 	}
 	if r.Action == plan.Create {

@@ -34,7 +34,7 @@ func (r Relisted) Diff(o resource.Observed) []resource.Change {
 	if len(r.marker().Diff(o)) == 0 {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: r.Since, Disturbs: true}}
+	return []resource.Change{{What: resource.WhatRestart, Why: r.Since, Disturbs: true}}
 }
 
 // Apply stops the containers. It restarts the kubelet last, which resets the back-off of containers that crashed while

@@ -87,7 +87,8 @@ func (r ResolverCopies) Diff(o resource.Observed) []resource.Change {
 	if o.Value("stale") == "" {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: "the name servers in " + r.Path + " changed after it started",
+	return []resource.Change{{What: resource.WhatRestart,
+		Why:      "the name servers in " + r.Path + " changed after it started",
 		Disturbs: true}}
 }
 

@@ -93,7 +93,7 @@ func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
 // Diff lists the missing and outdated files.
 func (a CA) Diff(o resource.Observed) []resource.Change {
 	if a.crt().observed(o).State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	changes := a.crt().changes(o)
 	for _, p := range []part{a.crt(), a.key()} {

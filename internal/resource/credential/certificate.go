@@ -55,7 +55,7 @@ func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.O
 func (c Certificate) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	case o.Value("problem") != "":
 		return []resource.Change{{What: "renewed", Why: o.Value("problem")}}
 	}

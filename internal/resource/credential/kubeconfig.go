@@ -76,11 +76,11 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 func (k Kubeconfig) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	case o.Value("problem") != "":
 		return []resource.Change{{What: "renewed", Why: o.Value("problem")}}
 	case o.Value("content") != "":
-		return append([]resource.Change{{What: "content", Why: o.Value("content")}}, k.file().changes(o)...)
+		return append([]resource.Change{{What: resource.WhatContent, Why: o.Value("content")}}, k.file().changes(o)...)
 	}
 	return k.file().changes(o)
 }

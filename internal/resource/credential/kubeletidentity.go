@@ -45,7 +45,7 @@ func (k KubeletIdentity) Diff(o resource.Observed) []resource.Change {
 	case why == "":
 		return kubeletConfChanges(o)
 	case why == problemAbsent && o.Value("conf") == problemAbsent:
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	case why == problemAbsent:
 		return append([]resource.Change{{What: "certificate", Old: "absent", New: "present"}}, kubeletConfChanges(o)...)
 	}

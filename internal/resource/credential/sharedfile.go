@@ -75,10 +75,10 @@ func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 // Diff reports a missing or outdated file, or differences in its type, mode and owner.
 func (s SharedFile) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	if o.Value("outdated") != "" {
-		return []resource.Change{{What: "content", Why: rotated}}
+		return []resource.Change{{What: resource.WhatContent, Why: rotated}}
 	}
 	return s.file().changes(o)
 }

@@ -62,7 +62,7 @@ func (b BackupFetched) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present && o.Value("digest") == b.Digest {
 		return nil
 	}
-	return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+	return []resource.Change{resource.Creation()}
 }
 
 // Apply fetches the backup and verifies it by reading it completely.

@@ -157,7 +157,7 @@ func (b Block) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present && o.Value("digest") == want {
 		return nil
 	}
-	c := resource.Change{What: "content"}
+	c := resource.Change{What: resource.WhatContent}
 	if updated, err := b.insertInto(o.Text); err == nil {
 		c.Lines = resource.DiffLines(o.Text, updated)
 	}

@@ -99,7 +99,7 @@ func firstMissing(env *resource.Env, missing string) (string, error) {
 // Diff compares type, mode and owner.
 func (d Directory) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	if o.Value("type") != "directory" {
 		return nil // a symlink to a directory, or blocked

@@ -146,7 +146,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 	if o.State == resource.Absent {
-		c := resource.Change{What: "present", Old: "absent", New: "present"}
+		c := resource.Creation()
 		if text, ok := f.displayText(f.Content, f.mode()); ok {
 			c.Lines = resource.DiffLines("", text)
 		}
@@ -174,7 +174,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 
 // contentChange describes a change of the file's content.
 func (f File) contentChange(o resource.Observed) resource.Change {
-	c := resource.Change{What: "content", Disturbs: f.Disturbs}
+	c := resource.Change{What: resource.WhatContent, Disturbs: f.Disturbs}
 	text, ok := f.displayText(f.Content, f.mode())
 	switch {
 	case f.Secret:

@@ -82,10 +82,11 @@ func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Obser
 // Diff reports whether the image has to be unpacked.
 func (h HostImage) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	if name := o.Value("changed"); name != "" {
-		return []resource.Change{{What: "content", Why: name + " has changed since Kubewright unpacked the image"}}
+		return []resource.Change{{What: resource.WhatContent,
+			Why: name + " has changed since Kubewright unpacked the image"}}
 	}
 	return nil
 }

@@ -157,15 +157,15 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	switch {
 	case o.State == resource.Absent:
-		changes = append(changes, resource.Change{What: "present", Old: "absent", New: "present"})
+		changes = append(changes, resource.Creation())
 	case o.Value("type") != "file":
 		changes = append(changes, resource.Change{What: "type", Old: o.Value("type"), New: "file"})
 	case o.Value("blob") == "":
 		now := resource.ShortDigest(o.Value("digest"))
-		changes = append(changes, resource.Change{What: "content", Old: now, New: "from blob " +
+		changes = append(changes, resource.Change{What: resource.WhatContent, Old: now, New: "from blob " +
 			resource.ShortDigest(p.Blob), Why: "the file is not the one that Kubewright installed"})
 	case !p.installed(o):
-		changes = append(changes, resource.Change{What: "content", Old: "from blob " +
+		changes = append(changes, resource.Change{What: resource.WhatContent, Old: "from blob " +
 			resource.ShortDigest(o.Value("blob")), New: "from blob " + resource.ShortDigest(p.Blob)})
 	default:
 		if want := ModeName(programMode); o.Value("mode") != want {
@@ -189,7 +189,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 
 // hasCommand reports whether the file at a command's path is acceptable.
 func (p Program) hasCommand(o resource.Observed, command string) bool {
-	linked := linkName(o, command) == "link to "+path.Base(p.Path)
+	linked := o.Value(command+" type") == "link" && o.Value(command+" target") == path.Base(p.Path)
 	if t := o.Value(command + " type"); p.Replaceable {
 		return t == "file" || t == "link" && !linked
 	}

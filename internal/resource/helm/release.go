@@ -264,7 +264,7 @@ func inputChanges(want desired, stored storedRelease) []resource.Change {
 func (r Release) Diff(o resource.Observed) []resource.Change {
 	changes := resource.DetailsOf[[]resource.Change](o)
 	if len(changes) == 0 && o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	return changes
 }

@@ -69,7 +69,7 @@ func (FstabSwap) Diff(o resource.Observed) []resource.Change {
 	if o.Value("swap") == "" {
 		return nil
 	}
-	return []resource.Change{{What: "content", Lines: resource.DiffLines(o.Text, withoutSwap(o.Text))}}
+	return []resource.Change{{What: resource.WhatContent, Lines: resource.DiffLines(o.Text, withoutSwap(o.Text))}}
 }
 
 // Apply comments out the swap lines and makes systemd drop the units that it generated from them.

@@ -43,7 +43,8 @@ func (a LoopbackAddress) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "the address was deleted"}}
+	return []resource.Change{{What: resource.WhatPresent, Old: "absent", New: "present",
+		Why: "the address was deleted"}}
 }
 
 // Apply reloads the unit.

@@ -109,7 +109,7 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 // Diff reports the creation of the token.
 func (b BootstrapToken) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "valid for one hour"}}
+		return []resource.Change{{What: resource.WhatPresent, Old: "absent", New: "present", Why: "valid for one hour"}}
 	}
 	return nil
 }

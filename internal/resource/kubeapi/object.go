@@ -132,10 +132,11 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 // Diff lists each field that changes. Changes to a Pod template are disruptive because they replace the Pods.
 func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+		return []resource.Change{resource.Creation()}
 	}
 	if o.Value(deletedValue) != "" {
-		return []resource.Change{{What: "present", Old: "being deleted", New: "present", Why: o.Value(delayValue)}}
+		return []resource.Change{{What: resource.WhatPresent, Old: "being deleted", New: "present",
+			Why: o.Value(delayValue)}}
 	}
 	var changes []resource.Change
 	for _, f := range resource.DetailsOf[[]fieldDiff](o) {

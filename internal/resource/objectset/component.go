@@ -103,7 +103,7 @@ func (k Recorded) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "present", Old: "absent", New: "present"}}
+	return []resource.Change{resource.Creation()}
 }
 
 // Apply writes the record.

@@ -118,9 +118,9 @@ func (f PodRangeFile) Diff(o resource.Observed) []resource.Change {
 	case ranges != "":
 		return f.file(ranges).Diff(o)
 	case o.State == resource.Absent:
-		return []resource.Change{{What: "present", Old: "absent", New: "present", Why: why}}
+		return []resource.Change{{What: resource.WhatPresent, Old: "absent", New: "present", Why: why}}
 	}
-	return []resource.Change{{What: "content", Why: why}}
+	return []resource.Change{{What: resource.WhatContent, Why: why}}
 }
 
 // Apply waits for the node's Pod CIDRs, and writes the file.

@@ -79,7 +79,7 @@ func (r HungPodRestarted) Diff(o resource.Observed) []resource.Change {
 	if o.Value("container") == "" {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: "its process hangs", Disturbs: true}}
+	return []resource.Change{{What: resource.WhatRestart, Why: "its process hangs", Disturbs: true}}
 }
 
 // Apply kills the container, and waits for its replacement so that hosts restart one after another. If none starts, the

@@ -172,7 +172,7 @@ func (r Inputs) Diff(o resource.Observed) []resource.Change {
 	if o.Value("stale") == "" {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: o.Value("stale"), Disturbs: true}}
+	return []resource.Change{{What: resource.WhatRestart, Why: o.Value("stale"), Disturbs: true}}
 }
 
 // Apply stops the container, and the kubelet starts a new one with new mounts.

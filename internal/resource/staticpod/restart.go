@@ -56,7 +56,8 @@ func (p Restart) Trigger(o resource.Observed, by []resource.ID) resource.Change 
 	for _, id := range by {
 		names = append(names, id.Name)
 	}
-	return resource.Change{What: "restart", Why: "it reads " + strings.Join(names, ", ") + " only at startup",
+	return resource.Change{What: resource.WhatRestart,
+		Why:      "it reads " + strings.Join(names, ", ") + " only at startup",
 		Disturbs: true}
 }
 

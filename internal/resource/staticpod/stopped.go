@@ -88,8 +88,9 @@ func (p Stopped) Diff(o resource.Observed) []resource.Change {
 	for _, name := range p.Names {
 		switch {
 		case o.Value("runs "+name) != "":
-			changes = append(changes, resource.Change{What: name, Old: "active", New: "inactive", Disturbs: true,
-				Action: resource.Delete})
+			changes = append(changes,
+				resource.Change{What: name, Old: "active", New: "inactive", Disturbs: true,
+					Action: resource.Delete})
 		case o.Value("manifest "+name) != "":
 			changes = append(changes, resource.Change{What: name, Old: "not running", New: "absent",
 				Action: resource.Delete})

@@ -51,7 +51,8 @@ func (r Inputs) Diff(o resource.Observed) []resource.Change {
 	if o.Value("modified") == "" {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: o.Value("modified") + " changed after it started", Disturbs: true}}
+	return []resource.Change{{What: resource.WhatRestart, Why: o.Value("modified") + " changed after it started",
+		Disturbs: true}}
 }
 
 // Apply restarts the service.

@@ -65,7 +65,7 @@ func (r Restarted) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "restart", Why: "it does not respond", Disturbs: true}}
+	return []resource.Change{{What: resource.WhatRestart, Why: "it does not respond", Disturbs: true}}
 }
 
 // Apply restarts the service.

@@ -84,9 +84,10 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case u.Active && active != "active" && active != "reloading" && active != "refreshing":
 		changes = append(changes,
-			resource.Change{What: "active", Old: cmp.Or(displayState(o, "active"), "none"), New: "active"})
+			resource.Change{What: "active", Old: cmp.Or(displayState(o, "active"), "none"), New: "active",
+				Action: resource.Start})
 	case !u.Active && running(o):
-		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive",
+		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive", Action: resource.Stop,
 			Disturbs: active != "deactivating"})
 	}
 	if enabled == "masked" && !on || u.Masked {
@@ -160,7 +161,8 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	if len(pods) > 0 {
 		why = append(why, "it also restarts "+strings.Join(pods, ", "))
 	}
-	return resource.Change{What: "restart", Why: strings.Join(why, ", and "), Disturbs: o.State == "" || running(o)}
+	return resource.Change{What: resource.WhatRestart, Why: strings.Join(why, ", and "), Disturbs: o.State == "" ||
+		running(o)}
 }
 
 // Apply brings the unit into the desired state. It does not restart a running unit.

@@ -256,14 +256,8 @@ func (i Images) socket() string { return cmp.Or(i.Socket, "/run/containerd/conta
 
 func (i Images) root() string { return cmp.Or(i.Root, "/var/lib/containerd") }
 
-// Values of Change.New for an image that is not usable yet.
-const (
-	imagePresent  = "present"
-	imageComplete = "complete"
-)
-
-// LacksImage reports whether c, a change of Images, must be applied before containers can start from the image.
-func LacksImage(c resource.Change) bool { return c.New == imagePresent || c.New == imageComplete }
+// imageComplete is the state of an image that containers can start from.
+const imageComplete = "complete"
 
 // Diff lists the images that are missing, different, incomplete or unpinned, and the pinned images that are no longer
 // needed.
@@ -273,12 +267,14 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 		is, state := o.Value(want.Name), o.Value(want.Name+" state")
 		switch {
 		case is == "":
-			changes = append(changes, resource.Change{What: want.Name, Old: "absent", New: imagePresent})
+			changes = append(changes,
+				resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load})
 		case is != want.Manifest:
 			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
 				New: resource.ShortDigest(want.Manifest)})
-		case state != "complete":
-			changes = append(changes, resource.Change{What: want.Name, Old: state, New: imageComplete})
+		case state != imageComplete:
+			changes = append(changes,
+				resource.Change{What: want.Name, Old: state, New: imageComplete, Action: resource.Load})
 		case o.Value(want.Name+" pinned") == "":
 			changes = append(changes, resource.Change{What: want.Name, Old: "not pinned", New: pinned})
 		}
@@ -321,7 +317,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			r.Pinned = append(r.Pinned, want.Name)
 		}
 		switch {
-		case is.digest != want.Manifest || is.state != "complete":
+		case is.digest != want.Manifest || is.state != imageComplete:
 			missing = append(missing, want)
 		case !is.pinned:
 			unpinned = append(unpinned, want.Name)

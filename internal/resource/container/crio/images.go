@@ -72,9 +72,9 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 func (i Images) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, want := range i.missing(o) {
-		c := resource.Change{What: want.Name, Old: "absent", New: "present"}
+		c := resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load}
 		if is := o.Value(want.Name); is != "" {
-			c.Old, c.New = resource.ShortDigest(is), resource.ShortDigest(want.Manifest)
+			c.Action, c.Old, c.New = "", resource.ShortDigest(is), resource.ShortDigest(want.Manifest)
 		}
 		changes = append(changes, c)
 	}

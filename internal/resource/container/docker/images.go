@@ -116,7 +116,8 @@ func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
 		switch is := o.Value(want.Name); is {
 		case want.Manifest:
 		case "":
-			changes = append(changes, resource.Change{What: want.Name, Old: "absent", New: "present"})
+			changes = append(changes,
+				resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load})
 		default:
 			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
 				New: resource.ShortDigest(want.Manifest)})
