@@ -16,7 +16,15 @@ type Problem struct {
 	Field  string `json:"field"`          // path, such as "hosts[2].roles[0]"
 	Wrong  string `json:"wrong"`          // description of the error
 	Want   string `json:"want,omitempty"` // the expected form
+
+	ignored, exposesPorts bool
 }
+
+// Ignored reports whether the problem is a warning about a field that Kubernetes does not know, and ignores.
+func (p Problem) Ignored() bool { return p.ignored }
+
+// ExposesPorts reports whether the problem is a warning about a valid NodePort range that exposes ports of the hosts.
+func (p Problem) ExposesPorts() bool { return p.exposesPorts }
 
 func (p Problem) String() string {
 	s := fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column)

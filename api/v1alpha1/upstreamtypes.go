@@ -109,6 +109,7 @@ func (c typeCheck) checkFields(field string, fields, of map[string]any) {
 			c.check(at, fields[name], want)
 		case !c.reported[at]:
 			c.warn(at, suggestField(name, of), "unknown field in all supported Kubernetes versions, so it is ignored")
+			c.warnings[len(c.warnings)-1].ignored = true
 		}
 	}
 }

@@ -89,6 +89,7 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 	if included != "" {
 		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
 			"ufw the whole range is opened to everyone on every node", value, included))
+		v.warnings[len(v.warnings)-1].exposesPorts = true
 	}
 }
 

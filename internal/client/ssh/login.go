@@ -26,12 +26,15 @@ type login struct {
 	question string   // a prompt from the host that the password does not answer
 }
 
+// errLoginEnded stops a login after the password has failed.
+var errLoginEnded = errors.New("no further authentication method is tried")
+
 func (l *login) configure(c *ssh.ClientConfig) {
 	c.AuthCallback = func(c *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
 		l.methods, l.partial = c.AllowedMethods, len(c.PartialSuccessMethods) > 0
 		if l.sent {
 			// Do not resend the password with another method, because each failure counts towards locking the account.
-			return nil, errors.New("unable to authenticate")
+			return nil, errLoginEnded
 		}
 		return nil, nil
 	}
@@ -52,7 +55,7 @@ func (l *login) answer(_, _ string, questions []string, shown []bool) ([]string,
 		return nil, nil
 	case l.sent || len(questions) > 1 || shown[0]:
 		l.question = strings.TrimSpace(strings.Join(questions, " "))
-		return nil, errors.New("unable to authenticate")
+		return nil, errLoginEnded
 	}
 	l.sent = true
 	return []string{string(l.password)}, nil
@@ -73,7 +76,7 @@ func (l *login) refusal(r *route, err error) *Error {
 	case l.question != "":
 		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
 			"If the password has expired, log in with ssh and change it; if a second factor is required, use ssh-copy-id")
-	case !tooMany && !strings.Contains(err.Error(), "unable to authenticate"):
+	case !tooMany && !errors.Is(err, errLoginEnded) && !strings.Contains(err.Error(), "unable to authenticate"):
 		return nil
 	case l.partial:
 		return r.newError(LoginRefused, fmt.Errorf("the host requires a second factor for %s: %q", r.user, l.methods),

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,7 +32,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return nil, nil // earlier images are orphaned, which unpins them
 	}
-	unloadable := map[string][]string{} // image names, by reason
+	unloadable := map[obstacle][]string{} // image names, by reason
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		selected := selectCollected(in, h)
 		for name, reason := range selected.unloadable {
@@ -63,7 +64,7 @@ type selection struct {
 	images []containerd.Image // sorted by name
 	users  []string           // the entries that use the images
 	// unloadable holds, by image name, why the host cannot get an image.
-	unloadable map[string]string
+	unloadable map[string]obstacle
 }
 
 // selectCollected returns the collected images that a host can run, except those that it gets from the bundle anyway.
@@ -72,7 +73,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 	if s.known = all != nil && all.Err == nil; !s.known || !in.Cluster.IsNode(h) {
 		return s
 	}
-	s.unloadable = map[string]string{}
+	s.unloadable = map[string]obstacle{}
 	own, b := namesOf(imagesOf(in, h)), in.BundleOf(h)
 	for _, image := range all.Images {
 		if slices.Contains(own, image.Name) || !image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker) {
@@ -84,9 +85,10 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 		}
 		switch {
 		case manifest == "":
-			s.unloadable[image.Name] = "the collection does not have them for " + b.Platform
+			s.unloadable[image.Name] = obstacle{why: "the collection does not have them for " + b.Platform}
 		case in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker && strings.Contains(image.Name, "@"):
-			s.unloadable[image.Name] = dockerDigests
+			s.unloadable[image.Name] = obstacle{"Docker cannot load an image under a digest",
+				"Name the images by their tags, and collect them again"}
 		default:
 			s.images = append(s.images, containerd.Image{Name: image.Name, Manifest: manifest})
 			s.users = append(s.users, image.Users...)
@@ -96,7 +98,8 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 	return s
 }
 
-const dockerDigests = "Docker cannot load an image under a digest"
+// obstacle keeps a host from loading an image. Its remedy is empty if collecting for more platforms helps.
+type obstacle struct{ why, remedy string }
 
 func namesOf(images []containerd.Image) (names []string) {
 	for _, image := range images {
@@ -135,7 +138,7 @@ func collectedResource(in component.Context, h v1alpha1.Host, s selection) (r co
 }
 
 // collectedFindings warns about images that nodes have to pull although the cluster has a collection.
-func collectedFindings(c *application.Collected, unloadable map[string][]string) (findings []plan.Finding) {
+func collectedFindings(c *application.Collected, unloadable map[obstacle][]string) (findings []plan.Finding) {
 	if c == nil {
 		return nil
 	}
@@ -150,13 +153,12 @@ func collectedFindings(c *application.Collected, unloadable map[string][]string)
 		warn("nodes may have to pull the images of "+words.List(c.Outdated, 5)+
 			", which changed after the images were collected", again)
 	}
-	for _, reason := range slices.Sorted(maps.Keys(unloadable)) {
+	byText := func(a, b obstacle) int { return cmp.Compare(a.why, b.why) }
+	for _, reason := range slices.SortedFunc(maps.Keys(unloadable), byText) {
 		remedy := again + ", with --platform for every platform of the nodes, unless these nodes do not run the images"
-		if reason == dockerDigests {
-			remedy = "Name the images by their tags, and collect them again"
-		}
 		slices.Sort(unloadable[reason])
-		warn("some nodes must pull "+words.List(unloadable[reason], 5)+", because "+reason, remedy)
+		warn("some nodes must pull "+words.List(unloadable[reason], 5)+", because "+reason.why,
+			cmp.Or(reason.remedy, remedy))
 	}
 	return findings
 }

@@ -121,7 +121,7 @@ func (c *conversion) removeInvalid() (*written, error) {
 				continue
 			}
 			reason := withoutPosition(p)
-			if strings.HasPrefix(p.Wrong, "unknown field") {
+			if p.Ignored() {
 				cause = cmp.Or(cause, f.ifUnknown)
 			}
 			reason = cmp.Or(cause, reason)
@@ -144,8 +144,7 @@ func withoutPosition(p v1alpha1.Problem) string {
 
 // isDeliberate reports whether a warning is about a risky setting that works, and that workloads may rely on.
 func isDeliberate(warning v1alpha1.Problem) bool {
-	return warning.Field == "kubelet.config.readOnlyPort" ||
-		warning.Field == "apiServer.extraArgs.service-node-port-range" && strings.Contains(warning.Wrong, " includes ")
+	return warning.Field == "kubelet.config.readOnlyPort" || warning.ExposesPorts()
 }
 
 // validate returns the errors and the warnings for a cluster file.
