@@ -34,7 +34,7 @@ network tests send pings between hosts, ARP requests for the hosts' addresses, a
 Exits with 1 if a check fails or cannot be completed. Warnings do not affect the exit code.
 
 With --output json, it prints one object with the fields cluster, time, ready and checks (name, kind, host, outcome,
-value, message, remedy). An outcome is pass, warn, fail or unknown.`,
+value, reason, message, remedy). An outcome is pass, warn, fail or unknown.`,
 		Example: `  kubewright check
   kubewright check -f prod.yaml -o json |
     jq '.checks[] | select(.outcome != "pass")'`,

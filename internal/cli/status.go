@@ -44,7 +44,7 @@ first. Otherwise, updates are printed one after another.
 
 With --output json, it prints one object (with --watch, one per line) with these fields:
   cluster, time, well (true if healthy)
-  findings (severity, kind, host, message, remedy)
+  findings (severity, reason, cause, subject, peer, kind, host, message, remedy)
   nodes, controlPlanes
   etcd (members, quorum, voters, healthy, mayFail, alarms)
   etcdEvents (like etcd; only with a separate etcd for events)
