@@ -101,7 +101,8 @@ func (c stringConstants) matchesWording(f *ast.File, n ast.Node) bool {
 		}
 		// A variable called "why" may also hold a one-word code.
 		text := c.textOf(f, n.Y)
-		return word.MatchString(text) && (strings.Contains(text, " ") || !strings.HasSuffix(types.ExprString(n.X), "why"))
+		return word.MatchString(text) &&
+			(strings.Contains(text, " ") || !strings.HasSuffix(types.ExprString(n.X), "why"))
 	}
 	return false
 }
@@ -117,7 +118,8 @@ func TestNoCodeMatchesOwnMessages(t *testing.T) {
 		for n := range ast.Preorder(f) {
 			if constants.matchesWording(f, n) {
 				t.Errorf("%s depends on the wording of a message; use a condition.Reason or a typed error, or if "+
-					"another program wrote the message, add the file to foreignTextReaders", positions.Position(n.Pos()))
+					"another program wrote the message, add the file to foreignTextReaders",
+					positions.Position(n.Pos()))
 			}
 		}
 	}
