@@ -25,6 +25,8 @@ type Cluster struct {
 	// Hosts lists the machines and their roles. Three control plane nodes tolerate the loss of one. A host that is
 	// removed from this list is drained and reset.
 	Hosts []Host `json:"hosts"`
+	// Pools give groups of hosts, such as GPU or storage nodes, their own labels, taints, settings and files.
+	Pools []Pool `json:"pools,omitempty"`
 	// HostPreparation configures the firewall, swap, SELinux, packages and kernel settings on every host. Use it for
 	// the requirements of your workloads or storage.
 	HostPreparation HostPreparation `json:"hostPreparation,omitempty"`
@@ -139,12 +141,14 @@ type Host struct {
 	SSH SSH `json:"ssh,omitempty"`
 	// Roles of the host, at least one. Control plane nodes also run etcd, unless any host has the etcd role.
 	Roles []Role `json:"roles"`
+	// Pool names the entry of pools whose settings the host gets; none by default.
+	Pool string `json:"pool,omitempty"`
 	// Labels for the Node, for use in node selectors and affinity.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Taints for the Node. Control plane nodes without the worker role also get
 	// node-role.kubernetes.io/control-plane:NoSchedule.
 	Taints []Taint `json:"taints,omitempty"`
-	// Runtime overrides the cluster's container runtime.
+	// Runtime overrides the container runtime of the host's pool or of the cluster.
 	Runtime HostRuntime `json:"runtime,omitempty,omitzero"`
 }
 
@@ -208,6 +212,9 @@ type Runtime struct {
 	// Docker chooses between the bundle's Docker and one that is already installed. It applies only if the runtime is
 	// docker.
 	Docker DockerRuntime `json:"docker,omitempty,omitzero"`
+	// Handlers are additional runtimes for GPUs or sandboxes. Each gets a RuntimeClass that selects the nodes that have
+	// it. Docker does not support them.
+	Handlers []RuntimeHandler `json:"handlers,omitempty"`
 }
 
 // Proxy is an HTTP proxy for image pulls.

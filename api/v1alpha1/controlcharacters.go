@@ -14,11 +14,11 @@ func (d *document) noteControlCharacter(field, value string) {
 	allowed := ""
 	switch {
 	case strings.Contains(field, ".passwordCommand["),
-		strings.HasPrefix(field, "files[") && strings.HasSuffix(field, ".source"):
+		strings.HasPrefix(withoutPool(field), "files[") && strings.HasSuffix(field, ".source"):
 		return // these are used only on the workstation, and a command may be a script
 	case field == "addons.coreDNS.corefile":
 		allowed = "\t\r\n"
-	case strings.HasPrefix(field, "hostPreparation.sysctls."):
+	case strings.HasPrefix(withoutPool(field), "hostPreparation.sysctls."):
 		allowed = "\t" // sysctl(8) prints tabs between numbers
 	}
 	for _, r := range value {

@@ -55,6 +55,11 @@ func (d *document) reject(field, want, wrong string, a ...any) {
 	if at, name, _ := lookalike(wrong); at >= 0 { // the quoted value would otherwise look correct
 		wrong += ": it contains " + name
 	}
+	d.record(field, want, wrong)
+}
+
+// record is like reject, for a finished description.
+func (d *document) record(field, want, wrong string) {
 	d.problems = append(d.problems, d.problem(field, want, wrong))
 	d.rejected[field] = true
 	for at := field; !d.faulty[at]; at = parent(at) {
@@ -242,7 +247,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
-		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamTypes()[upstreamKinds[field]])))
+		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamTypes()[upstreamKinds[withoutPool(field)]])))
 		return
 	}
 	v.Set(reflect.MakeMap(v.Type()))

@@ -22,7 +22,24 @@ func (c *Cluster) setDefaults() {
 			h.InternalAddresses = []string{h.Address}
 		}
 	}
-	p := &c.HostPreparation
+	c.HostPreparation.setDefaults()
+	if t := &c.TimeSync; t.Mode == "" {
+		t.Mode = "leave"
+		if len(t.Servers)+len(t.ServerHosts) > 0 {
+			t.Mode = "chrony"
+		}
+	}
+	c.TimeSync.ServerHosts = expandAll(c.TimeSync.ServerHosts)
+	c.Etcd.Events.Hosts = expandAll(c.Etcd.Events.Hosts)
+	c.Runtime.setDefaults()
+	c.setKubernetesDefaults()
+	c.setAddonDefaults()
+	c.setApplicationDefaults()
+	setFileDefaults(c.Files)
+	c.setPoolDefaults()
+}
+
+func (p *HostPreparation) setDefaults() {
 	if p.Hostname == nil {
 		p.Hostname = new(true)
 	}
@@ -36,22 +53,17 @@ func (c *Cluster) setDefaults() {
 	p.SELinux = cmp.Or(p.SELinux, Permissive)
 	p.OpenFiles = cmp.Or(p.OpenFiles, defaultOpenFiles)
 	p.JournalSize = cmp.Or(p.JournalSize, "1G")
-	if t := &c.TimeSync; t.Mode == "" {
-		t.Mode = "leave"
-		if len(t.Servers)+len(t.ServerHosts) > 0 {
-			t.Mode = "chrony"
-		}
-	}
-	c.TimeSync.ServerHosts = expandAll(c.TimeSync.ServerHosts)
-	c.Etcd.Events.Hosts = expandAll(c.Etcd.Events.Hosts)
-	c.Runtime = c.RuntimeOf(Host{})
-	c.Runtime.MaxConcurrentDownloads = cmp.Or(c.Runtime.MaxConcurrentDownloads, 3)
-	c.setKubernetesDefaults()
-	c.setAddonDefaults()
-	c.setApplicationDefaults()
-	for i := range c.Files {
-		c.Files[i].Mode = cmp.Or(c.Files[i].Mode, "0644")
-		c.Files[i].Owner = cmp.Or(c.Files[i].Owner, "root:root")
+}
+
+func (r *Runtime) setDefaults() {
+	r.Name = cmp.Or(r.Name, Containerd)
+	r.Root = cmp.Or(r.Root, defaultRoot(r.Name))
+	r.MaxConcurrentDownloads = cmp.Or(r.MaxConcurrentDownloads, 3)
+}
+
+func setFileDefaults(files []File) {
+	for i, f := range files {
+		files[i].Mode, files[i].Owner = cmp.Or(f.Mode, "0644"), cmp.Or(f.Owner, "root:root")
 	}
 }
 

@@ -94,7 +94,9 @@ func addFieldPaths(paths map[string][]string, path string, t reflect.Type) {
 	case reflect.Pointer:
 		addFieldPaths(paths, path, t.Elem())
 	case reflect.Slice:
-		addFieldPaths(paths, path+"[]", t.Elem())
+		if path != "pools" { // its fields repeat those of the top level and of hosts
+			addFieldPaths(paths, path+"[]", t.Elem())
+		}
 	case reflect.Struct:
 		fields := fieldsOf(t)
 		for _, name := range slices.Sorted(maps.Keys(fields)) {

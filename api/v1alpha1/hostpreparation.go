@@ -23,7 +23,7 @@ const (
 	Enforcing  Handling = "enforcing"
 )
 
-// HostPreparation holds operating system settings that are applied to every host.
+// HostPreparation holds operating system settings.
 type HostPreparation struct {
 	// Hostname sets each host's hostname to its name in this file; true by default. Turn it off if something else
 	// manages hostnames.

@@ -286,7 +286,7 @@ type KubeProxy struct {
 	Config map[string]any `json:"config,omitempty"`
 }
 
-// Kubelet configures the kubelet on all hosts.
+// Kubelet configures the kubelet.
 type Kubelet struct {
 	// MaxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
 	MaxPods int `json:"maxPods,omitempty"`
@@ -307,6 +307,9 @@ type Kubelet struct {
 	// EvictionHard sets the hard eviction thresholds by signal, such as {memory.available: 500Mi, nodefs.available:
 	// 10%}. If it is unset, the kubelet's defaults apply.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`
+	// RootDir is a dedicated directory for Pod volumes, plugins and the kubelet's state; /var/lib/kubelet by default. It
+	// cannot be changed on a host that has joined.
+	RootDir string `json:"rootDir,omitempty"`
 	// Config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults.
 	// Nested objects are merged.
 	Config map[string]any `json:"config,omitempty"`

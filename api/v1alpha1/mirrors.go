@@ -39,6 +39,10 @@ func (c *Cluster) runtimesInUse() map[string]bool {
 // warnAboutMirrors warns about mirrors that the runtime of some host ignores.
 func (v *validation) warnAboutMirrors(c *Cluster) {
 	used := c.runtimesInUse()
+	external := slices.ContainsFunc(c.Hosts, func(h Host) bool {
+		r := c.RuntimeOf(h)
+		return r.Name == Docker && r.Docker.External
+	})
 	for i, r := range c.Registries {
 		for n, mirror := range r.Mirrors {
 			at := fmt.Sprintf("registries[%d].mirrors[%d]", i, n)
@@ -52,7 +56,7 @@ func (v *validation) warnAboutMirrors(c *Cluster) {
 			}
 			switch {
 			case !used[Docker]:
-			case c.Runtime.Docker.External:
+			case external:
 				v.warn(at, "the mirror in that Docker's daemon.json", "an external Docker ignores this mirror")
 			case !DockerUsesMirror(r.Host, u):
 				v.warn(at, "a mirror of docker.io without a /v2/ path", "Docker ignores this mirror")

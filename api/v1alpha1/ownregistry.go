@@ -168,7 +168,7 @@ func (v *validation) checkRegistryDir(c *Cluster) {
 func (c *Cluster) directoriesOfReset() []string {
 	dirs := []string{c.Etcd.DataDir, c.Etcd.Events.DataDir, "/var/lib/kubelet", "/var/lib/kubewright"}
 	for _, h := range c.Hosts {
-		dirs = append(dirs, c.RuntimeOf(h).Root)
+		dirs = append(dirs, c.RuntimeOf(h).Root, c.KubeletOf(h).RootDir)
 	}
 	return dirs
 }

@@ -375,6 +375,7 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(b)
 	}
+	f.Add(pooledFile("kubelet: {config: {podsPerCore: 9}}", "kubelet: {maxPods: 9}, runtime: {handlers: [{name: a}]}"))
 	for _, c := range slices.Concat(equivalentFiles(), mistypedFiles(), savedDoubtful()) {
 		f.Add([]byte(c.file))
 	}

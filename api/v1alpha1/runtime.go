@@ -20,12 +20,18 @@ func defaultRoot(runtime string) string {
 	return "/var/lib/containerd"
 }
 
-// RuntimeOf returns the runtime settings for a host: the cluster's settings with the host's overrides applied.
+// RuntimeOf returns the runtime settings for a host: those of its pool or the cluster, with the host's overrides.
 func (c *Cluster) RuntimeOf(h Host) Runtime {
 	r := c.Runtime
+	if p := c.PoolOf(h); p != nil {
+		r = p.Runtime
+	}
 	r.Name = cmp.Or(r.Name, Containerd)
 	if h.Runtime.Name != "" && h.Runtime.Name != r.Name {
 		r.Name, r.Root = h.Runtime.Name, ""
+		if r.Name == cmp.Or(c.Runtime.Name, Containerd) { // the host opts out of its pool's runtime
+			r.Root = c.Runtime.Root
+		}
 	}
 	r.Root = cmp.Or(h.Runtime.Root, r.Root, defaultRoot(r.Name))
 	return r

@@ -59,6 +59,7 @@ func (v *validation) check(c *Cluster) {
 	}
 	v.checkSSH("ssh", c.SSH)
 	v.checkHosts(c)
+	v.checkPoolNames(c)
 	v.checkPreparation(c.HostPreparation)
 	v.checkTimeSync(c.TimeSync)
 	v.checkRuntime(c.Runtime)
@@ -450,6 +451,7 @@ func (v *validation) checkRuntime(r Runtime) {
 	}
 	v.between("runtime.maxConcurrentDownloads", r.MaxConcurrentDownloads, 1, 100)
 	v.checkProxy(r.Proxy)
+	v.checkHandlers(r.Handlers)
 }
 
 // checkDedicatedDirectory validates a directory that one program must have to itself. usual is the program's default

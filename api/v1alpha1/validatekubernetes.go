@@ -54,6 +54,8 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkConfig("kubeProxy.config", "", c.KubeProxy.Config, kubeProxyFields)
 	v.checkUpstream("kubeProxy.config", c.KubeProxy.Config)
 	v.checkKubelet(c)
+	v.checkPools(c)
+	v.checkHostCombinations(c)
 	v.checkCertificates(c.Certificates)
 	v.checkEncryption(c.Encryption)
 	v.checkKeys(c)
@@ -294,6 +296,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 	v.checkReserved("kubelet.systemReserved", k.SystemReserved)
 	v.checkReserved("kubelet.kubeReserved", k.KubeReserved)
 	v.checkEnforced(k)
+	v.checkKubeletRoot(c)
 	for _, signal := range slices.Sorted(maps.Keys(k.EvictionHard)) {
 		at := join("kubelet.evictionHard", signal)
 		oneOf(v, at, signal, evictionSignals...)

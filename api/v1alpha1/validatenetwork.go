@@ -159,11 +159,7 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 
 // checkCapacity checks that a Pod CIDR has a subnet for each node, and that each subnet has an address for each Pod.
 func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
-	mask, maskField := c.Network.NodeMask, "network.nodeMask"
-	if p.Addr().Is6() {
-		mask, maskField = c.Network.NodeMaskIPv6, "network.nodeMaskIPv6"
-	}
-	bits := p.Addr().BitLen()
+	mask, maskField := c.Network.nodeMask(p)
 	if v.hasProblem(maskField) {
 		return
 	}
@@ -187,6 +183,24 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 		}
 		v.reject(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
 			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
+	}
+	v.checkMaxPods(c, at, p)
+}
+
+// nodeMask returns the prefix length of each node's part of a Pod CIDR, and the field that sets it.
+func (n Network) nodeMask(p netip.Prefix) (mask int, field string) {
+	if p.Addr().Is6() {
+		return n.NodeMaskIPv6, "network.nodeMaskIPv6"
+	}
+	return n.NodeMask, "network.nodeMask"
+}
+
+// checkMaxPods checks that a node's part of a Pod CIDR has an address for each Pod.
+func (v *validation) checkMaxPods(c *Cluster, at string, p netip.Prefix) {
+	mask, maskField := c.Network.nodeMask(p)
+	bits := p.Addr().BitLen()
+	if mask < 0 || mask > bits { // checkNumbers reports it
+		return
 	}
 	if most := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode; c.Network.Plugin != NoPlugin &&
 		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= maxPodsLimit {

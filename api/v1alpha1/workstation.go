@@ -24,7 +24,7 @@ var referenceField = lazyRegexp(`(\.(ca|certificate|passwordFile|passwordEnv|cor
 	`^files\[\d+\]\.source|^audit\.policy)$`)
 
 func (d *document) noteReference(field, value string) {
-	if value != "" && referenceField().MatchString(field) {
+	if value != "" && referenceField().MatchString(withoutPool(field)) {
 		d.references = append(d.references, reference{field, value})
 	}
 }

@@ -1,0 +1,177 @@
+package v1alpha1
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Limits for pools. Each pool gets a copy of the top-level settings, and each host one of its pool's labels and taints.
+const (
+	maxPools      = 100
+	maxPoolLabels = 100
+	maxInherited  = 1 << 20 // bytes, for all pools together
+)
+
+// checkPoolNames validates the names of pools and the references to them. It also completes the pools' runtimes, which
+// the checks of other sections read.
+func (v *validation) checkPoolNames(c *Cluster) {
+	switch n := len(c.Pools); {
+	case n > maxPools:
+		v.reject("pools", fmt.Sprintf("at most %d", maxPools), "the list has %d entries", n)
+	case n > 0 && n*len(fmt.Sprint(c.Kubelet, c.Runtime, c.HostPreparation)) > maxInherited:
+		v.reject("pools", "fewer pools, or smaller kubelet, runtime and hostPreparation sections",
+			"the pools inherit more than %d MiB of settings in total", maxInherited>>20)
+	}
+	if v.rejected["pools"] {
+		c.Pools = nil
+		return
+	}
+	var names []string
+	for i, p := range c.Pools {
+		v.checkUniqueName(poolPrefix(i)+"name", p.Name, names)
+		names = append(names, p.Name)
+		inherit(v.document, poolPrefix(i)+"runtime", &c.Pools[i].Runtime, c.Runtime)
+	}
+	want := "an entry with that name in pools"
+	if len(names) > 0 {
+		want = shorten(oneOfWords(names))
+	}
+	for i, h := range c.Hosts {
+		if h.Pool != "" && c.PoolOf(h) == nil {
+			v.reject(fmt.Sprintf("hosts[%d].pool", i), want, "there is no pool %q", h.Pool)
+		}
+	}
+}
+
+func (v *validation) checkUniqueName(field, name string, taken []string) {
+	if !dnsLabel().MatchString(name) {
+		v.wrongOrMissing(field, name, "a DNS label: up to 63 lowercase letters, digits and hyphens")
+	} else if slices.Contains(taken, name) {
+		v.reject(field, "a unique name", "%s is given twice", name)
+	}
+}
+
+// checkPools completes each pool with the top-level settings, which must have been checked, and validates the result.
+func (v *validation) checkPools(c *Cluster) {
+	var fields []string
+	for field := range v.positions {
+		if strings.HasPrefix(field, "pools[") {
+			fields = append(fields, field)
+		}
+	}
+	for i := range c.Pools {
+		p, prefix := &c.Pools[i], poolPrefix(i)
+		inherit(v.document, prefix+"kubelet", &p.Kubelet, c.Kubelet)
+		inherit(v.document, prefix+"hostPreparation", &p.HostPreparation, c.HostPreparation)
+		inner := v.below(prefix, fields)
+		inner.checkPoolSettings(*c, *p)
+		v.adopt(prefix, inner)
+	}
+}
+
+// below returns a validation that sees those of the fields that have a prefix as top-level fields.
+func (v *validation) below(prefix string, fields []string) *validation {
+	inner := &validation{document: newDocument(v.file), hosts: v.hosts}
+	for _, field := range fields {
+		if rest, found := strings.CutPrefix(field, prefix); found {
+			inner.positions[rest] = inner.positions[""]
+			inner.empty[rest], inner.rejected[rest], inner.faulty[rest] = v.empty[field], v.rejected[field], v.faulty[field]
+		}
+	}
+	return inner
+}
+
+// adopt takes over the results of a validation from below, except for those that repeat a top-level mistake.
+func (v *validation) adopt(prefix string, inner *validation) {
+	for _, p := range inner.problems {
+		section, _, _ := strings.Cut(p.Field, ".")
+		if inner.isSet(p.Field) || !v.hasProblem(section) {
+			v.record(prefix+p.Field, p.Want, p.Wrong)
+		}
+	}
+	for _, p := range inner.warnings {
+		if inner.isSet(p.Field) {
+			v.warn(prefix+p.Field, p.Want, p.Wrong)
+		}
+	}
+}
+
+// checkPoolSettings runs the checks of the top-level sections on a cluster that has the settings of a pool.
+func (v *validation) checkPoolSettings(c Cluster, p Pool) {
+	if n := len(p.Labels) + len(p.Taints); n > maxPoolLabels {
+		v.reject("labels", fmt.Sprintf("at most %d", maxPoolLabels), "the pool has %d labels and taints", n)
+		return
+	}
+	v.checkLabels("labels", p.Labels)
+	v.checkTaints("taints", p.Taints)
+	v.checkSharedSettings(&c, p)
+	c.Kubelet, c.Runtime, c.HostPreparation = p.Kubelet, p.Runtime, p.HostPreparation
+	v.checkPreparation(c.HostPreparation)
+	v.checkHostAliases(&c)
+	v.warnAboutPreparation(c.HostPreparation)
+	v.checkRuntime(c.Runtime)
+	if v.isSet("runtime") {
+		v.checkSeparate("runtime.root", c.RuntimeOf(Host{}).Root, c.Etcd.DataDir, c.Etcd.Events.DataDir)
+	}
+	v.checkFiles(p.Files)
+	v.between("kubelet.maxPods", c.Kubelet.MaxPods, 1, maxPodsLimit)
+	for _, text := range c.Network.PodRanges {
+		if cidr, err := netip.ParsePrefix(text); err == nil && v.isSet("kubelet.maxPods") {
+			v.checkMaxPods(&c, "kubelet.maxPods", cidr)
+		}
+	}
+	if v.isSet("kubelet.config") {
+		removeFields(c.Kubelet.Config, "", c.ownKubeletFields())
+	}
+	v.checkKubelet(&c)
+	v.warnAboutKubelet(c.Kubelet)
+}
+
+// checkSharedSettings rejects the settings of a pool that would also affect other hosts.
+func (v *validation) checkSharedSettings(c *Cluster, p Pool) {
+	const want = "the setting at the top level"
+	if !slices.Equal(p.Kubelet.ClusterDNS, c.Kubelet.ClusterDNS) {
+		v.reject("kubelet.clusterDNS", want, "it cannot differ between pools")
+	}
+	own, top := p.HostPreparation, c.HostPreparation
+	if *cmp.Or(own.ShareBundle, new(true)) != *cmp.Or(top.ShareBundle, new(true)) {
+		v.reject("hostPreparation.shareBundle", want, "it cannot differ between pools")
+	}
+	if own.SELinux == Enforcing && top.SELinux != Enforcing {
+		v.reject("hostPreparation.selinux", want+", and permissive or leave in the other pools",
+			"enforcing also changes the system Pods of other nodes")
+	}
+}
+
+// checkKubeletRoot validates kubelet.rootDir, which is passed to the kubelet without quotes.
+func (v *validation) checkKubeletRoot(c *Cluster) {
+	const field = "kubelet.rootDir"
+	root := c.Kubelet.Root()
+	if root == defaultKubeletRoot {
+		return
+	}
+	if v.checkDedicatedDirectory(field, root, defaultKubeletRoot); !v.hasProblem(field) {
+		v.matches(field, root, plainPath, "a path of letters, digits, and _ . -")
+	}
+	if len(root) > maxKubeletRoot {
+		v.reject(field, fmt.Sprintf("at most %d, because it holds Unix sockets", maxKubeletRoot),
+			"the path has %d characters", len(root))
+	}
+	v.checkSeparate(field, root, defaultKubeletRoot, "/var/lib/kubewright", c.RuntimeOf(Host{}).Root, c.Etcd.DataDir,
+		c.Etcd.Events.DataDir, c.Backup.Directory)
+}
+
+// maxKubeletRoot leaves room for the names of plugin sockets, whose whole paths are limited to 107 bytes.
+const maxKubeletRoot = 50
+
+// checkSeparate rejects a directory that contains one of the others, or is inside one. Empty ones are ignored.
+func (v *validation) checkSeparate(field, dir string, others ...string) {
+	for _, other := range others {
+		if other != "" && (within(dir, other) || within(other, dir)) && !v.hasProblem(field) {
+			v.reject(field, "a separate directory", "%s overlaps with %s", dir, other)
+		}
+	}
+}
