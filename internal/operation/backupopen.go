@@ -3,8 +3,6 @@ package operation
 import (
 	"context"
 	"errors"
-	"net"
-	"sync"
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -40,28 +38,11 @@ func OpenBackup(ctx context.Context, s *engine.Session, name string,
 // withTunnel forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
 func withTunnel(ctx context.Context, client *agent.Client, opened agent.OpenBackup,
 	use func(kubeconfig []byte) error) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	kubeconfig, err := opened.Credentials.Kubeconfig(l.Addr().String())
-	if err != nil {
-		return errors.Join(err, l.Close())
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var tunnels sync.WaitGroup
-	tunnels.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			// on error, the local client sees its connection close
-			tunnels.Go(func() { _ = client.Tunnel(ctx, opened.Server, c) })
+	return client.Forward(ctx, opened.Server, func(local string) error {
+		kubeconfig, err := opened.Credentials.Kubeconfig(local)
+		if err != nil {
+			return err
 		}
+		return use(kubeconfig)
 	})
-	err = errors.Join(use(kubeconfig), l.Close())
-	cancel()
-	tunnels.Wait()
-	return err
 }

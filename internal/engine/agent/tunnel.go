@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -11,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// Tunnel forwards the connection from to a loopback address on the host, until either side closes. It closes from.
+// Tunnel forwards the connection from to one of the host's addresses, until either side closes. It closes from.
 func (c *Client) Tunnel(ctx context.Context, address string, from net.Conn) error {
 	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, protocol.AddressKey, address))
 	defer cancel()
@@ -23,4 +24,28 @@ func (c *Client) Tunnel(ctx context.Context, address string, from net.Conn) erro
 	}
 	protocol.Carry(s, from, s.CloseSend)
 	return nil
+}
+
+// Forward tunnels the connections to a local port to one of the host's addresses, until use returns.
+func (c *Client) Forward(ctx context.Context, address string, use func(local string) error) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var tunnels sync.WaitGroup
+	tunnels.Go(func() {
+		for {
+			from, err := l.Accept()
+			if err != nil {
+				return
+			}
+			// on error, the local client sees its connection close
+			tunnels.Go(func() { _ = c.Tunnel(ctx, address, from) })
+		}
+	})
+	err = errors.Join(use(l.Addr().String()), l.Close())
+	cancel()
+	tunnels.Wait()
+	return err
 }

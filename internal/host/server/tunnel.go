@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -12,16 +13,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// Tunnel forwards a connection from the workstation to a loopback address on the host, such as a temporary API server.
+// Tunnel forwards a connection from the workstation to an address of this host, such as that of an API server.
 func (a *server) Tunnel(s grpc.ServerStream) error {
 	m, _ := metadata.FromIncomingContext(s.Context())
 	at := m.Get(protocol.AddressKey)
 	if len(at) != 1 {
 		return status.Error(codes.InvalidArgument, "the tunnel has no target address")
 	}
-	host, _, err := net.SplitHostPort(at[0])
-	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
-		return status.Errorf(codes.InvalidArgument, "%s is not a loopback address", at[0])
+	own, _ := net.InterfaceAddrs() // after an error, only loopback is allowed
+	if !isLocal(at[0], own) {
+		return status.Errorf(codes.InvalidArgument, "%s is not an address of this host", at[0])
 	}
 	var d net.Dialer
 	c, err := d.DialContext(s.Context(), "tcp", at[0])
@@ -29,6 +30,17 @@ func (a *server) Tunnel(s grpc.ServerStream) error {
 		return explainError(err)
 	}
 	defer context.AfterFunc(s.Context(), func() { _ = c.Close() })()
-	protocol.Carry(s, c, nil)
+	// A gRPC server cannot close only its own direction, so a last chunk tells the client that the target has closed.
+	protocol.Carry(s, c, func() error { return s.SendMsg(&protocol.Chunk{Failed: "the connection was closed"}) })
 	return nil
+}
+
+// isLocal reports whether the IP address in target ("IP:port") is a loopback address or one of own.
+func isLocal(target string, own []net.Addr) bool {
+	host, _, err := net.SplitHostPort(target)
+	ip := net.ParseIP(host)
+	return err == nil && (ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	}))
 }

@@ -21,7 +21,8 @@ type messages interface {
 	RecvMsg(m any) error
 }
 
-// Carry copies data in both directions until both have ended or one fails. It closes c.
+// Carry copies data in both directions until both have ended or one fails. It calls sent when c has no more data, and
+// closes c.
 func Carry(s messages, c net.Conn, sent func() error) {
 	var up sync.WaitGroup
 	up.Go(func() {
@@ -34,9 +35,7 @@ func Carry(s messages, c net.Conn, sent func() error) {
 				return
 			}
 			if err != nil {
-				if sent != nil {
-					_ = sent()
-				}
+				_ = sent()
 				return
 			}
 		}
