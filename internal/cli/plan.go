@@ -33,6 +33,9 @@ With --to, it previews an upgrade, as if the cluster file specified that Kuberne
 With --out, it saves the plan. "kubewright apply FILE" runs a saved plan unless it has become stale. "-o json" is
 short for "--output json", and -o with any other value is short for --out.
 
+With --output markdown, it prints a comment for a pull request. Planning runs the commands in the cluster file, such as
+passwordCommand, so plan only branches that you trust.
+
 Exits with 0 if the plan is complete, and with 1 if something blocks it, such as an unreachable host. With
 --detailed-exitcode, it exits with 0 if there are no changes, 1 on errors, and 2 if changes are pending.`,
 		Example: "  kubewright plan\n  kubewright plan prod.yaml --full\n" +
@@ -52,6 +55,14 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if err := checkOverwrite(out, otherContent); err != nil {
 				return err
 			}
+			format := f.output
+			switch format {
+			case "", "text", "json":
+			case "markdown":
+				f.output = "text" // for progress messages
+			default:
+				return cmdline.Usagef("--output %q: expected text, json or markdown", format)
+			}
 			w, err := f.openFile(c, args, "plan")
 			if err != nil {
 				return err
@@ -62,13 +73,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				return err
 			}
 			w.Close()
-			if f.output == "json" {
-				warningsOf(c).add(p.Warnings()...)
-				err = printJSON(c, report.PlanJSON(p))
-			} else {
-				err = report.Plan(c.OutOrStdout(), p, full)
-			}
-			if err != nil {
+			if err := printPlan(c, w.cluster.Name, p, format, full); err != nil {
 				return err
 			}
 			if err := checkComplete(p.WithoutApplications()); err != nil {
@@ -91,6 +96,8 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 		},
 	}
 	f.add(c, "")
+	c.Flag("output").Usage = "output format: text, json or markdown"
+	_ = c.RegisterFlagCompletionFunc("output", offer(true, fixedChoices("text", "json", "markdown"))) // the flag exists
 	c.Flags().StringVar(&out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
@@ -101,6 +108,25 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	return c
+}
+
+func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, full bool) error {
+	switch format {
+	case "json":
+		warningsOf(c).add(p.Warnings()...)
+		return printJSON(c, report.PlanJSON(p))
+	case "markdown":
+		text, err := report.PlanMarkdown(cluster, p, warningsOf(c).all(), full)
+		if err != nil {
+			return err
+		}
+		if len(text) > report.MaxComment {
+			warningsOf(c).warn("the plan has too many warnings and removals for one comment; attach it as a file")
+		}
+		_, err = fmt.Fprint(c.OutOrStdout(), text)
+		return err
+	}
+	return report.Plan(c.OutOrStdout(), p, full)
 }
 
 // addOutOrOutput adds -o. Other commands use -o for the output format, but plan was released with -o as the output

@@ -19,6 +19,10 @@ func (t *textWriter) overview(p *Plan) {
 		return
 	}
 	t.printf(bold, "\nSummary\n")
+	t.stepRows(p)
+}
+
+func (t *textWriter) stepRows(p *Plan) {
 	rows := byStep(p)
 	var names, hosts int // column widths
 	for _, r := range rows {
@@ -49,11 +53,7 @@ func (t *textWriter) warnings(p *Plan, all bool) {
 			t.printf(d.color, "  %d more; %s\n", more, where)
 			break
 		}
-		who := words.Join(d.hosts, maxNames)
-		if who != "" {
-			who += ": "
-		}
-		t.printf(d.color, "  %s%s\n", who, d.what)
+		t.printf(d.color, "  %s\n", d)
 	}
 }
 
@@ -129,6 +129,10 @@ func (r *stepRow) changesText() string {
 type danger struct {
 	what, color string
 	hosts       []string
+}
+
+func (d *danger) String() string {
+	return Finding{Host: words.Join(d.hosts, maxNames), Message: d.what}.String()
 }
 
 // describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the

@@ -71,13 +71,28 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	t := &textWriter{w: w, o: o}
 	for _, name := range p.Hosts {
 		if why, ok := p.Missing[name]; ok {
-			t.printf(red, "%s is unreachable: %s\n", name, strings.TrimPrefix(why, name+": "))
+			t.unreachable(name, why)
 		}
 	}
 	t.problems(p)
 	t.overview(p)
 	above := t.rows
 	t.warnings(p, o.Notes)
+	t.steps(p)
+	t.notes(p)
+	if o.Rows > 0 && t.rows-above+sumRows > o.Rows {
+		t.warnings(p, false)
+	}
+	t.summary(p)
+	return t.err
+}
+
+func (t *textWriter) unreachable(name, why string) {
+	t.printf(red, "%s is unreachable: %s\n", name, strings.TrimPrefix(why, name+": "))
+}
+
+// steps writes the details by host and step.
+func (t *textWriter) steps(p *Plan) {
 	shown := map[string]string{} // by step and change: the host under which the change was printed
 	section := ""
 	for i := range p.Steps {
@@ -96,12 +111,6 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 		t.printf("", "  %s\n", DisplayName(s.Name))
 		t.step(s, shown)
 	}
-	t.notes(p)
-	if o.Rows > 0 && t.rows-above+sumRows > o.Rows {
-		t.warnings(p, false)
-	}
-	t.summary(p)
-	return t.err
 }
 
 // problems writes each distinct finding once, with the hosts that it affects.
