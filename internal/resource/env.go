@@ -264,6 +264,8 @@ type Command struct {
 	Args  []string //
 	Env   []string // "NAME=value", in addition to the agent's
 	Stdin io.Reader
+	// Stdout and Stderr, if set, receive the output instead of the fields of Output.
+	Stdout, Stderr io.Writer
 }
 
 // Output holds a program's output and exit code.

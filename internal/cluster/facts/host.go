@@ -5,6 +5,7 @@ package facts
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"strings"
 	"time"
@@ -204,6 +205,15 @@ type Identity struct {
 	Cluster string `json:"cluster,omitempty"`
 	// ClusterName is the user's name for the cluster.
 	ClusterName string `json:"clusterName,omitempty"`
+}
+
+// CheckCluster returns an error if the machine belongs to a cluster of another name.
+func (i Identity) CheckCluster(name string) error {
+	if i.Cluster == "" || i.ClusterName == name {
+		return nil
+	}
+	return fmt.Errorf("the host belongs to cluster %q, not %q. Correct the name or the hosts in the cluster file",
+		i.ClusterName, name)
 }
 
 // NewMachineID is the command that gives a cloned machine its own ID. It also deletes D-Bus's copy, from which systemd

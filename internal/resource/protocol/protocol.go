@@ -285,6 +285,7 @@ type Service interface {
 	Look(ctx context.Context, r *LookRequest) (*LookReply, error)
 	Certify(ctx context.Context, r *CertifyRequest) (*CertifyReply, error)
 	Join(ctx context.Context, r *JoinRequest) (*JoinReply, error)
+	Exec(ctx context.Context, r *ExecRequest) (*ExecReply, error)
 	Listen(ctx context.Context, r *ListenRequest) (*ListenReply, error)
 	Fetch(ctx context.Context, r *FetchRequest) (*CacheReply, error)
 	ReadHistory(ctx context.Context, r *ReadHistoryRequest) (*ReadHistoryReply, error)
@@ -333,6 +334,7 @@ func Description() *grpc.ServiceDesc {
 			unary("Shared", Service.Shared), unary("Listen", Service.Listen), unary("Fetch", Service.Fetch),
 			unary("Look", Service.Look), unary("Certify", Service.Certify), unary("Join", Service.Join),
 			unary("ReadHistory", Service.ReadHistory), unary("WriteHistory", Service.WriteHistory),
+			unary("Exec", Service.Exec),
 		},
 		Streams: []grpc.StreamDesc{
 			streamed("Apply", Service.Apply), streamed("Remove", Service.Remove), streamed("Backup", Service.Backup),

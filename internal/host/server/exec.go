@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"os/exec"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
+)
+
+// Exec runs a user's command. It needs no lock, so that users can investigate a run that hangs.
+func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.ExecReply, error) {
+	done, err := a.engage() // the agent must not exit before it has killed the command
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	env := a.env()
+	if err := checkClusterName(env, r.Cluster); err != nil {
+		return nil, explainError(resource.BlockedError{Reason: err.Error()})
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	defer context.AfterFunc(a.quit, cancel)()
+	args := []string{"-c"}
+	if len(r.Command) != 1 {
+		args = append(args, `"$@"`, "sh")
+	}
+	stdout, stderr := &tailWriter{keep: r.Keep, hash: sha256.New()}, &tailWriter{keep: r.Keep, hash: sha256.New()}
+	o, err := env.Exec.Run(ctx,
+		resource.Command{Name: "/bin/sh", Args: append(args, r.Command...), Stdout: stdout, Stderr: stderr})
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	// ErrWaitDelay means that the command succeeded, and left a background process that shares its output.
+	if err != nil && !timedOut && !errors.Is(err, exec.ErrWaitDelay) {
+		return nil, explainError(err)
+	}
+	return &protocol.ExecReply{Code: o.Code, TimedOut: timedOut, Stdout: stdout.output(), Stderr: stderr.output()}, nil
+}
+
+// checkClusterName returns an error unless the host belongs to the named cluster, or to none. It gathers no other
+// facts, because that can hang on the hosts that users need to investigate.
+func checkClusterName(env *resource.Env, name string) error {
+	var identity facts.Identity
+	content, err := resource.ReadIfExists(env, files.IdentityPath)
+	if err == nil && len(content) > 0 {
+		err = json.Unmarshal(content, &identity)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the host's cluster from %s: %w; check the file with ssh", files.IdentityPath,
+			err)
+	}
+	return identity.CheckCluster(name)
+}
+
+// tailWriter keeps the end of a stream of any length.
+type tailWriter struct {
+	keep int
+	hash hash.Hash
+	tail []byte
+	size int64
+}
+
+func (w *tailWriter) Write(p []byte) (int, error) {
+	w.size += int64(len(p))
+	w.tail = append(w.tail, p...)
+	w.tail = w.tail[max(0, len(w.tail)-w.keep):]
+	return w.hash.Write(p)
+}
+
+func (w *tailWriter) output() protocol.ExecOutput {
+	return protocol.ExecOutput{Tail: w.tail, Size: w.size, Digest: [sha256.Size]byte(w.hash.Sum(nil))}
+}
