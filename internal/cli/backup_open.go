@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -70,18 +69,11 @@ func runInBackup(c *cobra.Command, name string, kubeconfig []byte, command []str
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
-	dir, err := os.MkdirTemp("", "kubewright-backup-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	path := filepath.Join(dir, "kubeconfig")
-	if err := writePrivate(path, kubeconfig); err != nil {
-		return err
-	}
-	fmt.Fprintf(c.ErrOrStderr(), "Opened backup %s; running %s with KUBECONFIG=%s\n", name, strings.Join(command, " "),
-		path)
-	return runWith(ctx, c, command, "KUBECONFIG="+path)
+	return withKubeconfigFile(kubeconfig, func(path string) error {
+		fmt.Fprintf(c.ErrOrStderr(), "Opened backup %s; running %s with KUBECONFIG=%s\n", name,
+			strings.Join(command, " "), path)
+		return runWith(ctx, c, command, "KUBECONFIG="+path)
+	})
 }
 
 // runWith runs the user's command with an additional environment variable and passes on its exit code.
@@ -96,8 +88,5 @@ func runWith(ctx context.Context, c *cobra.Command, command []string, variable s
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
 		return cmdline.Usage(err)
 	}
-	if ended, is := errors.AsType[*exec.ExitError](err); is {
-		return cmdline.ExitError{Code: ended.ExitCode()}
-	}
-	return err
+	return passExitCode(err)
 }

@@ -131,7 +131,7 @@ Exit codes:
 		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
 		newHistory(deps), newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
-		newValidate(), newAuthorize(), newCertificates(deps), newVersion())
+		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, explainArguments)
 	if deps.goos != "" && deps.goos != "linux" {

@@ -44,6 +44,8 @@ type clusterFlags struct {
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.
 	onlyControlPlanes bool
+	// connectsLater leaves connecting to the command, which gets clusterSession.connect instead of an engine.Session.
+	connectsLater bool
 }
 
 // add registers the bundle, output and connection flags on a command. The shorthand argument is the short form of

@@ -29,6 +29,7 @@ func addCompletions(root *cobra.Command) {
 			"kube-flannel", "coredns", "crio", "docker", "cri-docker", "registry")}},
 		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hostChoices}},
 		{[]string{"node remove", "reset"}, true, []choices{hostChoices}},
+		{[]string{"exec"}, true, []choices{selectorChoices}},
 		{[]string{"bundle show"}, false, []choices{versionChoices}},
 		{[]string{"bundle export", "bundle prune"}, true, []choices{versionChoices}},
 		{[]string{"bundle unpack"}, false, []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
@@ -85,8 +86,14 @@ func fixedChoices(values ...string) choices {
 	return func(*cobra.Command) []string { return slices.Clone(values) }
 }
 
-// hostChoices returns the host names in the cluster file, or nil if the file is invalid.
-func hostChoices(c *cobra.Command) []string {
+// hostChoices returns the host names in the cluster file.
+func hostChoices(c *cobra.Command) []string { return cluster.Names(hostsInFile(c)) }
+
+// selectorChoices returns the terms for cluster.Select.
+func selectorChoices(c *cobra.Command) []string { return cluster.SelectorTerms(hostsInFile(c)) }
+
+// hostsInFile returns the hosts in the cluster file, or nil if the file is invalid.
+func hostsInFile(c *cobra.Command) []v1alpha1.Host {
 	name := clusterFile
 	if f := c.Flag("file"); f != nil && f.Value.String() != "" {
 		name = f.Value.String()
@@ -99,7 +106,7 @@ func hostChoices(c *cobra.Command) []string {
 	if err != nil {
 		return nil
 	}
-	return cluster.Names(spec.Hosts)
+	return spec.Hosts
 }
 
 // versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the

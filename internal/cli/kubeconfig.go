@@ -88,10 +88,15 @@ type kubeconfigFlags struct {
 	merge             bool
 }
 
-func (k *kubeconfigFlags) add(c *cobra.Command) {
+// addIdentity adds the flags that describe the certificate.
+func (k *kubeconfigFlags) addIdentity(c *cobra.Command, ttl time.Duration) {
 	c.Flags().StringVar(&k.user, "user", loginName(), "Kubernetes user name")
 	c.Flags().StringArrayVar(&k.groups, "group", []string{adminsGroup}, "group of the user; may be repeated")
-	c.Flags().DurationVar(&k.ttl, "ttl", 24*time.Hour, "how long the credentials are valid; at least 10m")
+	c.Flags().DurationVar(&k.ttl, "ttl", ttl, "how long the credentials are valid; at least 10m")
+}
+
+func (k *kubeconfigFlags) add(c *cobra.Command) {
+	k.addIdentity(c, 24*time.Hour)
 	c.Flags().StringVar(&k.server, "server", "",
 		"API server address for the kubeconfig: HOST, HOST:PORT or https://HOST:PORT")
 	c.Flags().StringVarP(&k.out, "out", "o", "",
@@ -139,23 +144,36 @@ func (k *kubeconfigFlags) path() string {
 	return k.out
 }
 
-// issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
-// digests of all CAs that the cluster has ever had.
-func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
-	key, err := pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
+// certify generates a private key, and gets a client certificate for it from sign.
+func (k *kubeconfigFlags) certify(w *clusterSession, sign func(request []byte) (operation.Issued, error)) (
+	key []byte, issued operation.Issued, err error,
+) {
+	key, err = pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
 	if err != nil {
-		return nil, nil, err
+		return nil, issued, err
 	}
 	request, err := pki.NewUserRequest(key, k.user, k.groups)
 	if err != nil {
-		return nil, nil, err
+		return nil, issued, err
 	}
-	issued, err := operation.Issue(c.Context(), w.Session, request, k.ttl)
+	issued, err = sign(request)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
+		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
 	}
 	if why := pki.Invalid(issued.Certificate, key, issued.CA, k.user, time.Now()); why != "" {
-		return nil, nil, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
+		return nil, issued, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
+	}
+	return key, issued, nil
+}
+
+// issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
+// digests of all CAs that the cluster has ever had.
+func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
+	key, issued, err := k.certify(w, func(request []byte) (operation.Issued, error) {
+		return operation.Issue(c.Context(), w.Session, request, k.ttl)
+	})
+	if err != nil {
+		return nil, nil, err
 	}
 	address := cmp.Or(k.server, w.cluster.PublicAddress(), issued.Host.Address)
 	server, err := kubeconfig.ServerURL(address, w.cluster.Cluster.APIServer.Port)

@@ -48,6 +48,8 @@ type clusterSession struct {
 	view   ui.View
 	runID  string
 	dialer *ssh.Dialer
+	// connect is set instead of Session for clusterFlags.connectsLater.
+	connect fleet.Connect
 	// consent holds the confirmation that the user has given so far.
 	consent nameConfirmation
 
@@ -153,6 +155,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	o.ConfirmRemovals = func(e *engine.ProtectedError) error { return w.confirmRemovals(c, f.output, e) }
 	if o.Connect, err = f.connect(c, w, in.dir); err != nil {
 		return nil, err
+	}
+	if f.connectsLater {
+		w.connect = o.Connect
+		return w, nil
 	}
 	o.Events, o.Holder = w.events, lockHolder(w.runID, doing+" "+w.cluster.Name)
 	w.Session, err = operation.Open(ctx, o)

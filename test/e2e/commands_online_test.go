@@ -37,6 +37,7 @@ func (o operator) runClusterCommands(t *testing.T) {
 	o.prints(t, "apply e2e", "runs")
 	o.must(t, "runs", "show")
 	o.prints(t, "front-proxy", "certificates")
+	o.runExecAndKubectl(t)
 
 	original := must(t, "cat", filepath.Join(o.dir, "cluster.yaml"))
 	o.runHistoryCommands(t, original)

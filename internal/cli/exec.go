@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/operation/remote"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+const (
+	maxExecParallel = 200
+	maxExecTimeout  = 24 * time.Hour
+	// execProgressStep is the number of hosts between two progress messages.
+	execProgressStep = 100
+)
+
+func newExec(deps dependencies) *cobra.Command {
+	f := &clusterFlags{deps: deps, connectsLater: true}
+	var file string
+	var e remote.Exec
+	c := &cobra.Command{
+		Use:   "exec HOSTS... -- COMMAND...",
+		Short: "Run a command on several hosts",
+		Long: `Runs a command as root on the selected hosts, and prints equal results once. HOSTS are names of hosts,
+pools or roles from the cluster file, or "all". If a name is ambiguous, write host=NAME, pool=NAME or role=NAME.
+
+A single COMMAND argument is a script for /bin/sh. Several arguments are a program and its arguments, and are passed
+unchanged. The command has no terminal and no input. A timeout, an interrupt or a lost connection kills it.
+
+Hosts of another cluster refuse the command. There are no other safety checks: it takes no locks, drains no nodes,
+ignores etcd quorum, and continues after a failure. For disruptive work, use "kubewright node reboot --run".
+
+Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
+		Example: `  kubewright exec all -- uname -r
+  kubewright exec control-plane w1 -- 'df -h /var | tail -n 1'
+  kubewright exec gpu --timeout 30s --output json -- nvidia-smi -L`,
+		Args: func(c *cobra.Command, args []string) error {
+			if at := c.ArgsLenAtDash(); at < 1 || at == len(args) || strings.TrimSpace(args[at]) == "" {
+				return errors.New(`expected hosts, pools, roles or "all", then --, then a command`)
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if e.Parallel < 1 || e.Parallel > maxExecParallel {
+				return cmdline.Usagef("--parallel %d: expected 1 to %d", e.Parallel, maxExecParallel)
+			}
+			if e.Timeout <= 0 || e.Timeout > maxExecTimeout {
+				return cmdline.Usagef("--timeout %s: expected more than 0s and at most %s", e.Timeout, maxExecTimeout)
+			}
+			w, err := f.openFile(c, []string{file}, "exec")
+			if err != nil {
+				return err
+			}
+			defer w.Close()
+			terms := strings.Split(strings.Join(args[:c.ArgsLenAtDash()], ","), ",")
+			if e.Hosts, err = cluster.Select(w.cluster.Hosts, terms); err != nil {
+				return cmdline.Usage(err)
+			}
+			e.Cluster, e.Command = w.cluster.Name, args[c.ArgsLenAtDash():]
+			result := e.Run(c.Context(), w.connect, func(n int) {
+				if n%execProgressStep == 0 {
+					w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%d of %d hosts done", n, len(e.Hosts))})
+				}
+			})
+			w.Close()
+			return f.printResult(c, result, result.Succeeded(),
+				func(out io.Writer) error { return report.Exec(out, result) })
+		},
+	}
+	f.addOutput(c, "o")
+	f.addHosts(c)
+	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
+	c.Flags().IntVar(&e.Parallel, "parallel", 32, "number of hosts that run the command at the same time")
+	c.Flags().DurationVar(&e.Timeout, "timeout", 5*time.Minute, "how long the command may run on each host")
+	return c
+}
