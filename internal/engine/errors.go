@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
@@ -34,7 +35,7 @@ func (e *IncompleteError) Error() string {
 		}
 	}
 	for _, f := range e.Result.Failed {
-		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
 	}
 	lines = append(lines, describeSkipped(e.Result.Skipped)...)
 	if len(lines) == 0 {
@@ -82,7 +83,7 @@ func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error 
 	case len(result.Failed) > 0:
 	case len(result.Skipped) > 0:
 		f := result.Skipped[0]
-		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
 	case result.Done < countWork(p): // a finding blocked some steps
 		all = append(all, &IncompleteError{Plan: p, Result: result})
 	}

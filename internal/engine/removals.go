@@ -51,15 +51,12 @@ func (r *plannedRound) protection(p *plan.Plan) *ProtectedError {
 	return nil
 }
 
-// needingBackup returns the removals in a plan that a backup must precede. Manifests and add-ons need none, because an
-// apply creates their objects again.
+// needingBackup returns the removals in a plan that a backup must precede.
 func (r *plannedRound) needingBackup(p *plan.Plan) []resource.Subject {
 	if r.plan.BlockedHosts()[""] != "" {
 		return nil
 	}
-	return slices.DeleteFunc(p.Removals(), func(s resource.Subject) bool {
-		return s.Kind == resource.SubjectManifest || s.Kind == resource.SubjectAddon
-	})
+	return slices.DeleteFunc(p.Removals(), resource.Subject.Reproducible)
 }
 
 // withSafeguards returns the plan with warnings that announce the safeguards. They are not steps, so a saved plan stays

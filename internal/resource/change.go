@@ -86,3 +86,6 @@ const (
 	SubjectAddon    SubjectKind = "add-on"
 	SubjectCRD      SubjectKind = "CustomResourceDefinition"
 )
+
+// Reproducible reports whether an apply can create the subject's objects again, so that removing it needs no backup.
+func (s Subject) Reproducible() bool { return s.Kind == SubjectManifest || s.Kind == SubjectAddon }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
@@ -131,13 +131,13 @@ func (b *board) work(h *boardHost, v event.Event) {
 	s := h.step(v.Step)
 	ended := func() {
 		h.running = slices.DeleteFunc(h.running, func(s runningStep) bool { return s.name == v.Step })
-		h.last, h.since = plan.DisplayName(v.Step), v.Time
+		h.last, h.since = stepname.Display(v.Step), v.Time
 	}
 	switch v.Kind {
 	case event.StepStarted:
 		h.running = append(h.running, runningStep{name: v.Step, since: v.Time})
 		h.wait = nil
-		b.widestStep = max(b.widestStep, columns(plan.DisplayName(v.Step)))
+		b.widestStep = max(b.widestStep, columns(stepname.Display(v.Step)))
 	case event.StepDone:
 		ended()
 		b.done++
@@ -145,7 +145,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.StepFailed:
 		ended()
 		b.failed++
-		h.failures = append(h.failures, plan.DisplayName(v.Step)+": "+withoutPrefix(v.Error, v.Host+": "))
+		h.failures = append(h.failures, stepname.Display(v.Step)+": "+withoutPrefix(v.Error, v.Host+": "))
 	case event.StepSkipped:
 		b.skipped++
 		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")

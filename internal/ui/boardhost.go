@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
 // hostLine holds the cells of a host's row in the live progress display.
@@ -37,7 +37,7 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 			break
 		}
 		s := h.running[0]
-		l.elapsed, l.what = Elapsed(now.Sub(s.since)), plan.DisplayName(s.name)
+		l.elapsed, l.what = Elapsed(now.Sub(s.since)), stepname.Display(s.name)
 		l.more, l.text, l.stuck = len(h.running)-1, s.text(), s.waits
 	case connecting:
 		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "connecting"
@@ -45,7 +45,7 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 			l.text = h.connecting
 		}
 	case waiting:
-		l.elapsed, l.what = Elapsed(now.Sub(h.since)), plan.DisplayName(h.wait.Step.Name)
+		l.elapsed, l.what = Elapsed(now.Sub(h.since)), stepname.Display(h.wait.Step.Name)
 		l.text, l.stuck = waitsFor+b.waitText(h.wait), true
 		if b.interrupted {
 			l.elapsed, l.text = "", "not started"
@@ -132,7 +132,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		}
 		for k, s := range b.hosts[l.name].running {
 			if k > 0 && s.waits && !l.red {
-				add(l.name, plan.DisplayName(s.name), s.text(), false)
+				add(l.name, stepname.Display(s.name), s.text(), false)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
 // sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the
@@ -78,7 +78,7 @@ func tally(hosts []*boardHost) string {
 	for _, h := range hosts {
 		switch {
 		case len(h.running) > 0:
-			n[plan.DisplayName(h.running[0].name)]++
+			n[stepname.Display(h.running[0].name)]++
 		case h.connecting != "":
 			n["connecting"]++
 		default:

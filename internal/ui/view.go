@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -71,7 +72,7 @@ func New(w io.Writer, jsonLines bool) View {
 func Line(v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
-		where += ": " + plan.DisplayName(v.Step)
+		where += ": " + stepname.Display(v.Step)
 	}
 	switch v.Kind {
 	case event.HostFailed:
@@ -107,7 +108,7 @@ func Line(v event.Event) string {
 	return ""
 }
 
-// DisplaySteps applies plan.DisplayName to a comma-separated list of "host step" pairs, such as the name of a
+// DisplaySteps applies stepname.Display to a comma-separated list of "host step" pairs, such as the name of a
 // condition. It leaves other text unchanged.
 func DisplaySteps(list string) string {
 	pairs := strings.Split(list, ", ")

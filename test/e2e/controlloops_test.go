@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/machines"
@@ -70,7 +71,7 @@ func (o operator) statusUntil(t *testing.T, what string, holds func(status.Statu
 }
 
 // awaitStatusFinding waits for a finding whose message contains all the parts, and checks the exit code of status.
-func (o operator) awaitStatusFinding(t *testing.T, severity plan.Severity, kind plan.Kind,
+func (o operator) awaitStatusFinding(t *testing.T, severity plan.Severity, kind condition.Kind,
 	parts ...string,
 ) plan.Finding {
 	t.Helper()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
@@ -40,7 +41,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 		t.Fatalf("for a new cluster, status reports %+v, %+v", s.PodNetwork, s.Findings)
 	}
 	node := s.PodNetwork.From[i].Node
-	said := func(s status.Status, kind plan.Kind) {
+	said := func(s status.Status, kind condition.Kind) {
 		t.Helper()
 		is := func(f plan.Finding) bool { return f.Host == node && f.Kind == kind }
 		if s.Healthy || !slices.ContainsFunc(s.Findings, is) {

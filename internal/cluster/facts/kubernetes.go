@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"maps"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
@@ -212,3 +213,25 @@ const (
 	EncryptionProvider = "encryption provider"
 	EncryptedResources = "encrypted resources"
 )
+
+// unknownImage replaces the image names that an untrusted host reports for its static Pods, so that their versions
+// cannot influence an upgrade.
+const unknownImage = "unknown"
+
+// Untrusted filters the facts of an untrusted host. It keeps what the host has on its disk, so that leftovers of a
+// former role, such as CA keys, are removed from it. It also keeps the evidence that a cluster exists (CA certificates,
+// bootstrap markers), which can only block a plan.
+func (k Kubernetes) Untrusted() Kubernetes {
+	onDisk := func(e Etcd) Etcd {
+		return Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}
+	}
+	k.Etcd, k.Events = onDisk(k.Etcd), onDisk(k.Events)
+	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
+	k.Formed = k.Formed && k.External == ""
+	k.Shared, k.Keys, k.Settings, k.External, k.Restoring = nil, rotation.State{}, nil, "", nil
+	k.Manifests = maps.Clone(k.Manifests)
+	for name := range k.Manifests {
+		k.Manifests[name] = unknownImage
+	}
+	return k
+}

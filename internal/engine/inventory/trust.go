@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/cluster/rotation"
 )
 
 // EtcdBelongsToUser reports whether etcd files on a host belong to the user and not to the cluster. A member of an
@@ -37,7 +36,7 @@ func CredibleFacts(c *cluster.Cluster, reported map[string]facts.Host) map[strin
 	trusted := trustedHosts(c, hosts)
 	for name, f := range hosts {
 		if !trusted[name] {
-			f.Kubernetes = aboutItself(f.Kubernetes)
+			f.Kubernetes = f.Kubernetes.Untrusted()
 			hosts[name] = f
 		}
 	}
@@ -122,28 +121,6 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 		}
 	}
 	return names, addresses
-}
-
-// unknownImage replaces the image names that an untrusted host reports for its static Pods, so that their versions
-// cannot influence an upgrade.
-const unknownImage = "unknown"
-
-// aboutItself filters the facts of an untrusted host. It keeps what the host has on its disk, so that leftovers of a
-// former role, such as CA keys, are removed from it. It also keeps the evidence that a cluster exists (CA certificates,
-// bootstrap markers), which can only block a plan.
-func aboutItself(k facts.Kubernetes) facts.Kubernetes {
-	onDisk := func(e facts.Etcd) facts.Etcd {
-		return facts.Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}
-	}
-	k.Etcd, k.Events = onDisk(k.Etcd), onDisk(k.Events)
-	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
-	k.Formed = k.Formed && k.External == ""
-	k.Shared, k.Keys, k.Settings, k.External, k.Restoring = nil, rotation.State{}, nil, "", nil
-	k.Manifests = maps.Clone(k.Manifests)
-	for name := range k.Manifests {
-		k.Manifests[name] = unknownImage
-	}
-	return k
 }
 
 // CoreHostHasCA reports whether a control plane or etcd host has the certificate of a CA. A copy that only workers have

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -117,7 +118,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			}
 			findings = append(findings, Finding{Blocks: true, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
-					s.Host, DisplayName(s.Name), r.Resource),
+					s.Host, stepname.Display(s.Name), r.Resource),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}

@@ -18,9 +18,9 @@ const (
 // Finding is a problem or an observation about a host or the cluster. "status" and "doctor" print it unchanged, and
 // "check" adds the measured value. In a plan, it also states the effect on the planned change.
 type Finding struct {
-	Severity Severity `json:"severity,omitempty"` // set by Finding.Judged for a plan's findings
-	Kind     Kind     `json:"kind,omitempty"`     // derived from Reason
-	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
+	Severity Severity       `json:"severity,omitempty"` // set by Finding.Judged for a plan's findings
+	Kind     condition.Kind `json:"kind,omitempty"`     // derived from Reason
+	Host     string         `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
 
 	// These fields are those of condition.Condition. With a Loss, the reason is one of condition.Allowable.
 	Reason  condition.Reason `json:"reason,omitempty"`
@@ -30,7 +30,7 @@ type Finding struct {
 	Message string           `json:"message,omitempty"`
 
 	Remedy string `json:"remedy,omitempty"`
-	// Application names the user's manifest or chart that the finding concerns, if any. Such a finding blocks only the
+	// Application names the user's application that the finding concerns, if any. Such a finding blocks only the
 	// steps of that entry.
 	Application string `json:"application,omitempty"`
 
@@ -59,7 +59,7 @@ func (list Findings) MarshalJSON() ([]byte, error) {
 
 // NewFinding returns the finding that reports a condition.
 func NewFinding(severity Severity, host string, c condition.Condition, remedy string) Finding {
-	return Finding{Severity: severity, Kind: KindOf(c.Reason), Host: host, Reason: c.Reason, Cause: c.Cause,
+	return Finding{Severity: severity, Kind: condition.KindOf(c.Reason), Host: host, Reason: c.Reason, Cause: c.Cause,
 		Subject: c.Subject, Peer: c.Peer, Message: c.Message, Remedy: remedy}
 }
 
@@ -75,7 +75,7 @@ func (f Finding) Is(reasons ...condition.Reason) bool { return f.Condition().Is(
 func (f Finding) classified() Finding {
 	switch {
 	case f.Reason != "":
-		f.Kind = KindOf(f.Reason)
+		f.Kind = condition.KindOf(f.Reason)
 	case f.Blocks:
 		f.Reason = condition.Blocked
 	case f.Careful:

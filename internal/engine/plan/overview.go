@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -80,7 +81,7 @@ func byStep(p *Plan) []*stepRow {
 		}
 		r := rows[s.Name]
 		if r == nil {
-			r = &stepRow{name: DisplayName(s.Name)}
+			r = &stepRow{name: stepname.Display(s.Name)}
 			rows[s.Name] = r
 			order = append(order, r)
 		}
@@ -215,7 +216,7 @@ func dangers(p *Plan, maxDeleted int) []*danger {
 			deleted = append(deleted, t.object)
 		}
 		if len(deleted) > 0 {
-			add(red, "", DisplayName(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
+			add(red, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
 		}
 		for _, e := range s.restarts() {
 			add(yellow, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))

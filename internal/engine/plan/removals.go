@@ -7,8 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Removals returns the hosts, charts, manifests, add-ons and CustomResourceDefinitions that the plan removes, together
-// with the given ones, sorted and without duplicates.
+// Removals returns the hosts, applications and other subjects that the plan removes, together with the given ones,
+// sorted and without duplicates.
 func (p *Plan) Removals(more ...resource.Subject) []resource.Subject {
 	all := slices.Clone(more)
 	// A departing host counts even if its steps show no change yet, because a later round may run them.

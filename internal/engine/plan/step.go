@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -18,6 +19,9 @@ type StepID struct {
 }
 
 func (id StepID) String() string { return id.Host + " " + id.Name }
+
+// Display is like String, but uses the step's display name.
+func (id StepID) Display() string { return id.Host + " " + stepname.Display(id.Name) }
 
 // Step is the unit of ordering and progress: a list of resources that are applied in order on one host.
 type Step struct {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -87,13 +88,13 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 		}
 		title := s.Host
 		if s.Application != "" {
-			title += " (manifests and charts, after the cluster's own steps)"
+			title += " (" + stepname.Applications + ", after the cluster's own steps)"
 		}
 		if title != section {
 			section = title
 			t.printf(bold, "\n%s\n", title)
 		}
-		t.printf("", "  %s\n", DisplayName(s.Name))
+		t.printf("", "  %s\n", stepname.Display(s.Name))
 		t.step(s, shown)
 	}
 	t.notes(p)

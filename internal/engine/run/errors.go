@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
 // ErrUnknown is the error of a step that did not start because one of its resources could not be observed.
@@ -31,9 +31,9 @@ func (b *becauseError) Error() string {
 	case b.failed.reportedByPlan, b.failed.state == skipped:
 		return b.failed.err.Error()
 	case errors.Is(b.failed.err, ErrUnknown):
-		return fmt.Sprintf("step %q could not be observed on %s", plan.DisplayName(b.failed.Name), b.failed.Host)
+		return fmt.Sprintf("step %q could not be observed on %s", stepname.Display(b.failed.Name), b.failed.Host)
 	}
-	return fmt.Sprintf("step %q failed on %s", plan.DisplayName(b.failed.Name), b.failed.Host)
+	return fmt.Sprintf("step %q failed on %s", stepname.Display(b.failed.Name), b.failed.Host)
 }
 
 func (b *becauseError) Unwrap() error { return b.failed.err }

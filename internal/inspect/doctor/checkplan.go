@@ -39,7 +39,7 @@ func (v *surveyResult) planChecks() []Check {
 					outcome = Warn
 				}
 				list = append(list, Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
-					Kind: plan.KindOf(drift), Reason: reason, Host: s.Host,
+					Kind: condition.KindOf(drift), Reason: reason, Host: s.Host,
 					Remedy:  "Run \"kubewright plan\" for details",
 					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
 				}})

@@ -80,7 +80,7 @@ func (v *surveyResult) checks() Checks {
 }
 
 func finding(reason condition.Reason, message, remedy string) plan.Finding {
-	return plan.Finding{Kind: plan.KindOf(reason), Reason: reason, Message: message, Remedy: remedy}
+	return plan.Finding{Kind: condition.KindOf(reason), Reason: reason, Message: message, Remedy: remedy}
 }
 
 func pass(value string, worse float64) []Check {

@@ -66,7 +66,7 @@ type Evidence struct {
 
 // Drift is one difference between a host and the cluster file.
 type Drift struct {
-	Kind     plan.Kind        `json:"kind,omitempty"`
+	Kind     condition.Kind   `json:"kind,omitempty"`
 	Reason   condition.Reason `json:"reason"`
 	Host     string           `json:"host"`
 	Step     string           `json:"step"`

@@ -53,7 +53,7 @@ func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift 
 			d.subject = ""
 		}
 	}
-	d.Kind = plan.KindOf(d.Reason)
+	d.Kind = condition.KindOf(d.Reason)
 	return d
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -45,7 +46,7 @@ func (e *RegressionError) summary() string {
 func changeOf(p facts.PendingProof) string {
 	var names []string
 	for _, step := range p.Steps {
-		names = append(names, fmt.Sprintf("%q", plan.DisplayName(step)))
+		names = append(names, fmt.Sprintf("%q", stepname.Display(step)))
 	}
 	return words.Plural(len(names), "the step ", "the steps ") + words.List(names, 5)
 }

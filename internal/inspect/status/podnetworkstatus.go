@@ -316,7 +316,7 @@ func (m MissedTarget) mayLackEndpoints() bool {
 func (m MissedTarget) finding(node string, cause condition.Reason, remedy string) plan.Finding {
 	reasons := map[TargetKind]condition.Reason{PodTarget: condition.PodsUnreachable,
 		DNSCacheTarget: condition.DNSCacheDown}
-	return plan.Finding{Severity: plan.SeverityError, Kind: plan.KindOf(cause), Host: node,
+	return plan.Finding{Severity: plan.SeverityError, Kind: condition.KindOf(cause), Host: node,
 		Reason: cmp.Or(reasons[m.Kind], condition.ClusterIPUnreachable), Cause: cause,
 		Subject: m.Address.Addr().String(), Peer: m.Node, Message: m.text(), Remedy: remedy}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -105,7 +106,7 @@ func failures(p *plan.Plan) map[plan.StepID]error {
 		if _, missing := p.Missing[s.Host]; missing {
 			failed[s.StepID] = fmt.Errorf("%s is unreachable", s.Host)
 		} else if s.Unavailable() || left[s.StepID] != nil {
-			failed[s.StepID] = fmt.Errorf("step %q is not done on %s", plan.DisplayName(s.Name), s.Host)
+			failed[s.StepID] = fmt.Errorf("step %q is not done on %s", stepname.Display(s.Name), s.Host)
 		}
 	}
 	return failed

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -44,7 +44,7 @@ const (
 func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
 		Tell: tooltip(s)}
-	text, least := plan.DisplayName(s.Step), float64(leastLabel)
+	text, least := stepname.Display(s.Step), float64(leastLabel)
 	switch {
 	case s.Critical > 0:
 		b.Class = "critical"

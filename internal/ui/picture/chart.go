@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -126,7 +126,7 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 		r.Idle = append(r.Idle, idle{
 			X1: percent(share(n.Begin, total)), X2: percent(share(n.Begin+n.Elapsed, total)), Y: y + barHeight/2,
 			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(n.Begin, n.Elapsed),
-				plan.DisplayName(n.Next.Step), why),
+				stepname.Display(n.Next.Step), why),
 			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(n.Elapsed, total)))},
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"unicode"
 
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -132,7 +132,7 @@ func describe(id string, t *run.Timeline) pageData {
 	d.Skipped = skipped(t)
 	d.Critical, d.Longest = path(t)
 	for _, s := range r.Slowest {
-		d.Slowest = append(d.Slowest, slow{ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step) + ": " + s.Resource})
+		d.Slowest = append(d.Slowest, slow{ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step) + ": " + s.Resource})
 	}
 	return d
 }
@@ -149,7 +149,7 @@ func path(t *run.Timeline) ([]critical, string) {
 	for i, s := range t.Critical {
 		c := critical{
 			Place: i + 1, At: ui.Seconds(s.Begin), Took: ui.Seconds(s.Elapsed), Host: s.Host,
-			What: plan.DisplayName(s.Step), Note: note(s),
+			What: stepname.Display(s.Step), Note: note(s),
 			Share: percent(share(s.Elapsed, longestFirst[0].Elapsed)),
 		}
 		for _, part := range parts(s) {
@@ -172,7 +172,7 @@ func skipped(t *run.Timeline) []string {
 		}
 		var steps []string
 		for _, s := range h.Skipped {
-			steps = append(steps, plan.DisplayName(s.Step))
+			steps = append(steps, stepname.Display(s.Step))
 		}
 		line := h.Name + ": " + words.Join(steps, maxNames)
 		if why := h.Skipped[0].Message; why != "" {
@@ -200,7 +200,7 @@ func failures(r run.Report) []failure {
 		slices.SortFunc(hosts[a], ui.CompareNames)
 		where := words.Join(hosts[a], maxNames)
 		if a.step != "" {
-			where += ": " + plan.DisplayName(a.step)
+			where += ": " + stepname.Display(a.step)
 		}
 		all = append(all, failure{where, a.err})
 	}
@@ -210,9 +210,9 @@ func failures(r run.Report) []failure {
 // name returns a step's name and host as a phrase, such as "etcd on m1".
 func name(s *run.Span) string {
 	if s.Host == "" {
-		return plan.DisplayName(s.Step)
+		return stepname.Display(s.Step)
 	}
-	return plan.DisplayName(s.Step) + " on " + s.Host
+	return stepname.Display(s.Step) + " on " + s.Host
 }
 
 // note describes a step's failure, waits and retries.
@@ -290,7 +290,7 @@ func compare(t *run.Timeline) []compared {
 	var all []compared
 	for _, name := range names[:min(len(names), maxCompared)] {
 		n := len(byName[name])
-		all = append(all, compared{plan.DisplayName(name), n, ui.Seconds(byName[name][n/2].Elapsed),
+		all = append(all, compared{stepname.Display(name), n, ui.Seconds(byName[name][n/2].Elapsed),
 			ui.Seconds(last(name).Elapsed), last(name).Host})
 	}
 	return all

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -20,9 +20,9 @@ func tooltip(s *run.Span) string {
 	var lines []string
 	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
 	if s.Host == "" {
-		say("%s", plan.DisplayName(s.Step))
+		say("%s", stepname.Display(s.Step))
 	} else {
-		say("%s: %s", s.Host, plan.DisplayName(s.Step))
+		say("%s: %s", s.Host, stepname.Display(s.Step))
 	}
 	say("%s", span(s.Begin, s.Elapsed))
 	if s.Critical > 0 {
@@ -79,7 +79,7 @@ func hostTooltip(h *run.HostTimeline) string {
 	if slowest != nil {
 		lines = append(lines, fmt.Sprintf("%s, the last ended at %s", words.Count(len(h.Steps), "step"),
 			ui.Seconds(ended(h))))
-		lines = append(lines, fmt.Sprintf("longest step: %s, %s", plan.DisplayName(slowest.Step),
+		lines = append(lines, fmt.Sprintf("longest step: %s, %s", stepname.Display(slowest.Step),
 			ui.Seconds(slowest.Elapsed)))
 	}
 	if len(h.Skipped) > 0 {
@@ -87,7 +87,7 @@ func hostTooltip(h *run.HostTimeline) string {
 	}
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		if s.State == run.Failed {
-			lines = append(lines, plan.DisplayName(s.Step)+": FAILED: "+s.Error)
+			lines = append(lines, stepname.Display(s.Step)+": FAILED: "+s.Error)
 		}
 	}
 	return strings.Join(lines, "\n")

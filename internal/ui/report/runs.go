@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -30,7 +30,7 @@ func Run(out io.Writer, id string, r run.Report) error {
 		fmt.Fprintln(w, "\nCritical path (the steps that determined the total time)\nAT\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Critical {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
-				plan.DisplayName(s.Step))
+				stepname.Display(s.Step))
 			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
 				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), part.Resource)
 			}
@@ -39,7 +39,7 @@ func Run(out io.Writer, id string, r run.Report) error {
 	if len(r.Slowest) > 0 {
 		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Slowest {
-			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step), s.Resource)
+			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step), s.Resource)
 		}
 	}
 	return w.Flush()

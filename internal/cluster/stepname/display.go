@@ -1,6 +1,11 @@
-package plan
+// Package stepname translates the step names in plans and stored journals into the names that users see. It imports
+// only the standard library.
+package stepname
 
 import "regexp"
+
+// Applications is the users' term for the applications of a cluster.
+const Applications = "manifests and charts"
 
 // displayNames maps step names to their display names. The first pattern that matches applies.
 var displayNames = []struct {
@@ -35,8 +40,8 @@ var displayNames = []struct {
 	{whole(`healthy cluster file`), "last healthy cluster file"},
 	{whole(`restore begins`), "record restore start"},
 	{whole(`status of workloads`), "reset workload status"},
-	{whole(CleanUp), "cleanup"},
-	{whole(`drop-ins ` + CleanUp), "drop-in cleanup"},
+	{whole(`no longer wanted`), "cleanup"},
+	{whole(`drop-ins no longer wanted`), "drop-in cleanup"},
 
 	// Run reports list the phases between rounds as steps without a host.
 	{whole(`connecting, looking and planning`), "connecting and planning"},
@@ -48,9 +53,9 @@ var displayNames = []struct {
 // whole compiles a pattern that must match an entire name.
 func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("^" + pattern + "$") }
 
-// DisplayName returns the name under which a step is shown to users. Step names themselves cannot change, because they
+// Display returns the name under which a step is shown to users. Step names themselves cannot change, because they
 // appear in JSON output, journals and the digests of saved plans. Names that are already clear are returned unchanged.
-func DisplayName(step string) string {
+func Display(step string) string {
 	for _, d := range displayNames {
 		if d.pattern.MatchString(step) {
 			return d.pattern.ReplaceAllString(step, d.template)
@@ -58,6 +63,3 @@ func DisplayName(step string) string {
 	}
 	return step
 }
-
-// Display is like String, but uses the step's display name.
-func (id StepID) Display() string { return id.Host + " " + DisplayName(id.Name) }

@@ -1,4 +1,4 @@
-package plan
+package stepname
 
 import "testing"
 
@@ -54,8 +54,8 @@ func TestDisplayName(t *testing.T) {
 		{"drain joining", "drain joining"},
 		{"etcd member votes", "etcd member votes"},
 	} {
-		if got := DisplayName(c.step); got != c.want {
-			t.Errorf("DisplayName(%q) = %q, want %q", c.step, got, c.want)
+		if got := Display(c.step); got != c.want {
+			t.Errorf("Display(%q) = %q, want %q", c.step, got, c.want)
 		}
 	}
 }
