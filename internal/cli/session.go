@@ -119,9 +119,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if found != nil && w.cluster.Has(cluster.ApplicationFiles) {
 		f.prepareApplications(c, w.cluster, found.store, name)
 	}
-	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
-		return nil, err
-	}
+	w.runID = engine.NewRunID(time.Now())
 	if f.changes && f.output == "json" {
 		w.view = ui.New(c.OutOrStdout(), true)
 	} else { // progress goes to standard error, and the result to standard output

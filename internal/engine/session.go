@@ -5,12 +5,11 @@ package engine
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/random"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -81,11 +80,7 @@ type Session struct {
 // Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
 func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*Session, error) {
 	limitGarbage(len(o.Cluster.Hosts))
-	id, err := NewID()
-	if err != nil {
-		return nil, err
-	}
-	s := &Session{o: o, file: o.Cluster, fresh: id}
+	s := &Session{o: o, file: o.Cluster, fresh: NewID()}
 	s.blobs = fleet.NewBlobs(o.Blobs, func(message string) {
 		s.fleet.Event(event.Event{Kind: event.Note, Message: message})
 	})
@@ -104,11 +99,7 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 }
 
 // NewID returns a random identifier.
-func NewID() (string, error) {
-	id := make([]byte, 16)
-	_, err := rand.Read(id)
-	return hex.EncodeToString(id), err
-}
+func NewID() string { return random.Hex(16) }
 
 // Close ends the session on all hosts, which releases the locks.
 func (s *Session) Close() { s.fleet.Close() }
@@ -217,10 +208,6 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 }
 
 // NewRunID returns an identifier for a run. Identifiers sort by time.
-func NewRunID(now time.Time) (string, error) {
-	b := make([]byte, 3)
-	if _, err := rand.Read(b); err != nil {
-		return "", err
-	}
-	return now.UTC().Format("20060102-150405") + "-" + hex.EncodeToString(b), nil
+func NewRunID(now time.Time) string {
+	return now.UTC().Format("20060102-150405") + "-" + random.Hex(3)
 }

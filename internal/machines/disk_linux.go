@@ -3,7 +3,6 @@ package machines
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/random"
 )
 
 // A machine's disk is a file that contains an ext4 file system. It can fill up like a real disk, survives everything
@@ -144,10 +145,7 @@ func (s *Set) install(m machine, n network) error {
 	if _, err := os.Stat(done); err == nil {
 		return nil
 	}
-	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return err
-	}
+	id := random.Bytes(16)
 	hostKey, err := os.ReadFile(s.machineFile(m.Name, "ssh_host_ed25519_key"))
 	if err != nil {
 		return err

@@ -84,11 +84,7 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if err := checkBackupMatches(v, a, r.Bundle); err != nil {
 		return err
 	}
-	id, err := engine.NewID()
-	if err != nil {
-		return err
-	}
-	op, preview := r.begin(v, a, id)
+	op, preview := r.begin(v, a, engine.NewID())
 	if v, err = s.Run(ctx, op, engine.Hooks{}); err != nil {
 		return err
 	}

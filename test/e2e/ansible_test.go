@@ -359,10 +359,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	defer dialer.Close()
 	view := ui.New(w, false)
 	defer view.Close()
-	id, err := engine.NewRunID(time.Now())
-	if err != nil {
-		return err
-	}
+	id := engine.NewRunID(time.Now())
 	journal, err := record.NewJournal(filepath.Join(os.Getenv("XDG_STATE_HOME"), "kubewright", "runs"), id)
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"math/big"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/random"
 )
 
 // backdate is how far NotBefore is set in the past, to tolerate clock skew between hosts. kubeadm uses the CA's
@@ -93,8 +95,7 @@ func isCA(c *x509.Certificate) bool {
 
 // serial returns a random, non-zero 128-bit serial number.
 func serial() *big.Int {
-	b := make([]byte, 16)
-	_, _ = rand.Read(b) // never fails
+	b := random.Bytes(16)
 	b[15] |= 1
 	return new(big.Int).SetBytes(b)
 }

@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 	"slices"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/base/random"
 )
 
 // encryptionKeySize is the size in bytes of an AES-256 or secretbox key for the API server's encryption at rest.
@@ -16,9 +17,7 @@ const encryptionKeySize = 32
 
 // newEncryptionKey generates a key for encryption at rest, base64-encoded as EncryptionConfiguration requires.
 func newEncryptionKey() string {
-	b := make([]byte, encryptionKeySize)
-	_, _ = rand.Read(b) // never fails
-	return base64.StdEncoding.EncodeToString(b)
+	return base64.StdEncoding.EncodeToString(random.Bytes(encryptionKeySize))
 }
 
 // encryptionConfiguration mirrors EncryptionConfiguration in apiserver.config.k8s.io/v1.

@@ -1,15 +1,15 @@
 package agent
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/random"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
@@ -38,15 +38,9 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 	if o.Progress == nil {
 		o.Progress = func(string) {}
 	}
-	if o.Patience == 0 {
-		o.Patience = 30 * time.Second
-	}
-	if o.home == "" {
-		o.home = protocol.Home
-	}
-	if o.self == "" {
-		o.self = "/proc/self/status"
-	}
+	o.Patience = cmp.Or(o.Patience, 30*time.Second)
+	o.home = cmp.Or(o.home, protocol.Home)
+	o.self = cmp.Or(o.self, "/proc/self/status")
 	host, stream, err := probe(ctx, c, o, false)
 	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
 	// right size.
@@ -124,11 +118,7 @@ const (
 	uploaded
 )
 
-func newToken() string {
-	b := make([]byte, 12)
-	_, _ = rand.Read(b) // never fails
-	return hex.EncodeToString(b)
-}
+func newToken() string { return random.Hex(12) }
 
 func magicLine(token string) string { return protocol.Magic + " " + token }
 
@@ -274,9 +264,7 @@ func sudoRefusal(stderr string) (reason Reason, what, fix string) {
 		// Without a fixed description, quote sudo's own line.
 		for line := range strings.Lines(stderr) {
 			if line = strings.TrimSpace(line); strings.Contains(line, r.words) {
-				if r.what == "" {
-					r.what = strings.TrimPrefix(line, "sudo: ")
-				}
+				r.what = cmp.Or(r.what, strings.TrimPrefix(line, "sudo: "))
 				return r.reason, strings.TrimSuffix(r.what, "."), r.fix
 			}
 		}

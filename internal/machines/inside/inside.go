@@ -5,7 +5,6 @@
 package inside
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +16,8 @@ import (
 
 	seccomp "github.com/elastic/go-seccomp-bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/random"
 )
 
 // Program is the path at which the container host bind-mounts the binary that calls Boot.
@@ -163,10 +164,7 @@ func emulateSysctls() error {
 		}
 	}
 	// Reboots are detected by the boot ID, so generate a new one rather than showing the container host's.
-	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return err
-	}
+	id := random.Bytes(16)
 	boot := fmt.Sprintf("%x-%x-%x-%x-%x\n", id[0:4], id[4:6], id[6:8], id[8:10], id[10:16])
 	if err := os.WriteFile("/proc/sys/kernel/random/boot_id", []byte(boot), 0o644); err != nil {
 		return err

@@ -2,9 +2,7 @@ package kubeapi
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/random"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -50,12 +49,8 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	if err != nil {
 		return nil, err
 	}
-	random := make([]byte, 5)
-	if _, err := rand.Read(random); err != nil {
-		return nil, err
-	}
 	ref := kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest", Name: "kubewright-user-" +
-		hex.EncodeToString(random)}
+		random.Hex(5)}
 	request := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": ref.APIVersion, "kind": ref.Kind, "metadata": map[string]any{"name": ref.Name},
 		"spec": map[string]any{
