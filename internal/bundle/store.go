@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -34,9 +35,7 @@ func DefaultDir() string {
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
 		data = filepath.Join(home, ".local", "share")
 	}
-	if data == "" {
-		data = "/var/lib"
-	}
+	data = cmp.Or(data, "/var/lib")
 	return filepath.Join(data, "kubewright", "bundles")
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,10 +44,7 @@ To restore a single object, use "kubewright backup recover".`,
 			return cmdline.Usagef("expected at most one backup name; put the command after --")
 		}
 		if len(command) == 0 {
-			shell := os.Getenv("SHELL")
-			if shell == "" {
-				shell = "/bin/sh"
-			}
+			shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
 			command = []string{shell}
 		}
 		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {

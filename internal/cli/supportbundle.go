@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,9 +51,7 @@ runs the same disk and network tests as "kubewright check".`,
 			defer w.Close()
 			dir := fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405"))
 			a := support.NewArchive(dir, w.cluster.Passwords())
-			if out == "" {
-				out = dir + ".tar.gz"
-			}
+			out = cmp.Or(out, dir+".tar.gz")
 			if err := gather(c.Context(), a, w, in); err != nil {
 				return err
 			}

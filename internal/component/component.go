@@ -3,6 +3,7 @@
 package component
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -107,9 +108,7 @@ func (c Context) AllFacts() map[string]facts.Host {
 		return c.Hosts
 	}
 	every := map[string]facts.Host{}
-	for name, f := range c.Hosts {
-		every[name] = f
-	}
+	maps.Copy(every, c.Hosts)
 	for _, l := range c.Leaving {
 		if l.Host != nil {
 			every[l.Name] = *l.Host

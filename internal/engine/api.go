@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
@@ -33,7 +32,7 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 			return nil
 		}
 		failed = append(failed, fmt.Errorf("%s: %w", h.Name, err))
-		if _, lost := errors.AsType[*agent.LostError](err); !lost {
+		if !agent.IsLost(err) {
 			break // another host would get the same answer
 		}
 	}
@@ -44,30 +43,19 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 }
 
 // Nodes returns the Node objects, sorted by name. It takes no locks.
-func (s *Session) Nodes(ctx context.Context) ([]kubenode.NodeFound, error) {
-	return query[[]kubenode.NodeFound](ctx, s,
-		func(api kubeapi.API) resource.Report { return kubenode.NodesReport{API: api} })
+func (s *Session) Nodes(ctx context.Context) (nodes []kubenode.NodeFound, err error) {
+	err = s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+		return client.Query(ctx, kubenode.NodesReport{API: api}, &nodes)
+	})
+	return nodes, err
 }
 
 // QueryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
-func (s *Session) QueryPodTargets(ctx context.Context) (kubeapi.PodTargets, error) {
-	return query[kubeapi.PodTargets](ctx, s,
-		func(api kubeapi.API) resource.Report { return kubeapi.PodTargetsReport{API: api} })
-}
-
-func query[T any](ctx context.Context, s *Session, newReport func(kubeapi.API) resource.Report) (result T, err error) {
+func (s *Session) QueryPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
 	err = s.WithAPI(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := newReport(api)
-		found, err := client.Look(ctx, []resource.Report{report})
-		if err != nil {
-			return err
-		}
-		if why := found.Get(report.ID(), &result); why != "" {
-			return errors.New(why)
-		}
-		return nil
+		return client.Query(ctx, kubeapi.PodTargetsReport{API: api}, &targets)
 	})
-	return result, err
+	return targets, err
 }
 
 // ReadyControlPlanes returns the control planes whose API servers are ready.

@@ -2,6 +2,7 @@ package machines
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,12 +44,8 @@ func Open(c Config) (*Set, error) {
 	if err := checkName("set", c.Name); err != nil {
 		return nil, err
 	}
-	if c.StateDir == "" {
-		c.StateDir = DefaultStateDir
-	}
-	if c.CacheDir == "" {
-		c.CacheDir = DefaultCacheDir
-	}
+	c.StateDir = cmp.Or(c.StateDir, DefaultStateDir)
+	c.CacheDir = cmp.Or(c.CacheDir, DefaultCacheDir)
 	if c.Program == "" {
 		program, err := os.Executable()
 		if err != nil {
@@ -152,9 +149,7 @@ func (s *Set) removeDir() error {
 
 // Names lists the sets in a state directory. An empty stateDir means DefaultStateDir.
 func Names(stateDir string) ([]string, error) {
-	if stateDir == "" {
-		stateDir = DefaultStateDir
-	}
+	stateDir = cmp.Or(stateDir, DefaultStateDir)
 	found, err := filepath.Glob(filepath.Join(stateDir, "*", setFile))
 	if err != nil {
 		return nil, err

@@ -153,8 +153,7 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netn
 	if err == nil {
 		return false, nil
 	}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() == restartCode {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == restartCode {
 		return true, nil
 	}
 	return false, fmt.Errorf("systemd-nspawn: %w", err)

@@ -18,8 +18,7 @@ func Wait(ctx context.Context, what string, holds func(context.Context) error) e
 		if err == nil {
 			return nil
 		}
-		var fatal fatalError
-		if errors.As(err, &fatal) {
+		if fatal, ok := errors.AsType[fatalError](err); ok {
 			return fmt.Errorf("waiting for %s: %w", what, fatal.error)
 		}
 		select {

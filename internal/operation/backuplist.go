@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -100,12 +99,7 @@ func backupReports(ctx context.Context, s *engine.Session) (reports []backupRepo
 		r := backupReport{host: h.Name}
 		client, err := s.Fleet().Connected(ctx, h.Name)
 		if err == nil {
-			var found resource.Found
-			if found, err = client.Look(ctx, []resource.Report{report}); err == nil {
-				if why := found.Get(report.ID(), &r.BackupsFound); why != "" {
-					err = errors.New(why)
-				}
-			}
+			err = client.Query(ctx, report, &r.BackupsFound)
 		}
 		if err != nil {
 			unreachable = append(unreachable, h.Name+": "+err.Error())

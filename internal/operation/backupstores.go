@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -46,14 +44,7 @@ func workstationAccess(ctx context.Context, s *engine.Session, store cluster.Sto
 	report := etcdmember.StoreKeysReport{Store: access}
 	var keys backup.S3Keys
 	err := onFirstWorkingHost(ctx, s, reachableControlPlanes(s), func(client *agent.Client, _ func(string)) error {
-		found, err := client.Look(ctx, []resource.Report{report})
-		if err != nil {
-			return err
-		}
-		if why := found.Get(report.ID(), &keys); why != "" {
-			return errors.New(why)
-		}
-		return nil
+		return client.Query(ctx, report, &keys)
 	})
 	if err != nil {
 		return backup.S3{}, fmt.Errorf("store %s needs the instance role of a control plane host: %w", store.Name, err)

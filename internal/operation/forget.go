@@ -39,11 +39,7 @@ func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
 
 // Run takes the host locks and runs the operation.
 func (f Forget) Run(ctx context.Context, s *engine.Session) error {
-	err := lockOrAdvise(ctx, s)
-	if err == nil {
-		_, err = s.Run(ctx, f, engine.Hooks{})
-	}
-	return s.FinalError(ctx, err)
+	return lockAndRun(ctx, s, f, engine.Hooks{})
 }
 
 // forgetReset follows a reset, and removes the former hosts whose reset succeeded from the inventory.

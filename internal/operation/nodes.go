@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -96,7 +95,7 @@ func (n Node) runOnAnyControlPlane(ctx context.Context, s *engine.Session, ask f
 			shown = true
 			return ask(p)
 		}})
-		if _, lost := errors.AsType[*agent.LostError](err); !lost || shown || left <= 1 {
+		if !agent.IsLost(err) || shown || left <= 1 {
 			return err
 		}
 		if err := s.Refresh(ctx); err != nil {

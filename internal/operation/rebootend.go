@@ -78,9 +78,5 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 
 // Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
 func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
-	err := lockOrAdvise(ctx, s)
-	if err == nil {
-		_, err = s.Run(ctx, c, engine.Hooks{Confirm: ask})
-	}
-	return s.FinalError(ctx, err)
+	return lockAndRun(ctx, s, c, engine.Hooks{Confirm: ask})
 }

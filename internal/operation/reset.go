@@ -89,9 +89,13 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 
 // Run takes the host locks and runs the operation.
 func (r Reset) Run(ctx context.Context, s *engine.Session) error {
+	return lockAndRun(ctx, s, r, engine.Hooks{})
+}
+
+func lockAndRun(ctx context.Context, s *engine.Session, op engine.Operation, hooks engine.Hooks) error {
 	err := lockOrAdvise(ctx, s)
 	if err == nil {
-		_, err = s.Run(ctx, r, engine.Hooks{})
+		_, err = s.Run(ctx, op, hooks)
 	}
 	return s.FinalError(ctx, err)
 }

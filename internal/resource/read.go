@@ -42,6 +42,15 @@ func ReadIfExists(env *Env, path string) ([]byte, error) {
 	return content, err
 }
 
+// ListIfExists returns the names in a directory, or nil if it does not exist.
+func ListIfExists(env *Env, dir string) ([]string, error) {
+	names, err := env.Files.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return names, err
+}
+
 // Interruptible returns a reader that fails once ctx is done.
 func Interruptible(ctx context.Context, r io.Reader) io.Reader { return contextReader{ctx, r} }
 

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -166,10 +167,7 @@ var levels = map[string]weight{"fatal": weightFatal, "panic": weightFatal, "dpan
 
 // structuredText returns the message and weight of a structured log line.
 func structuredText(field func(string) string) (string, weight) {
-	message, err := field("msg"), field("error")
-	if err == "" {
-		err = field("err")
-	}
+	message, err := field("msg"), cmp.Or(field("error"), field("err"))
 	w := levels[strings.ToLower(field("level"))]
 	switch {
 	case message == "failed to verify flags": // etcd logs this as a warning and then exits

@@ -143,6 +143,14 @@ type Observed struct {
 	Pending []ID `json:"pending,omitempty"`
 }
 
+// PresentIf returns the observation of a resource that is either present or absent, and has no other properties.
+func PresentIf(present bool) Observed {
+	if present {
+		return Observed{State: Present}
+	}
+	return Observed{State: Absent}
+}
+
 // Refusal returns the error for a blocked resource, or nil if it is not blocked.
 func (o Observed) Refusal() error {
 	switch {

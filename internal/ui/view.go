@@ -3,6 +3,7 @@
 package ui
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -121,10 +122,7 @@ func DisplaySteps(list string) string {
 }
 
 func withoutPrefix(s, prefix string) string {
-	if len(s) > len(prefix) && s[:len(prefix)] == prefix {
-		return s[len(prefix):]
-	}
-	return s
+	return cmp.Or(strings.TrimPrefix(s, prefix), s)
 }
 
 // Seconds formats a duration for users: in tenths of a second below a minute, and in whole seconds above.

@@ -57,8 +57,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 			ssh := exec.Command("ssh", append([]string{"-F", set.SSHConfig(), "-l", login, name}, args...)...)
 			ssh.Stdin, ssh.Stdout, ssh.Stderr = os.Stdin, c.OutOrStdout(), c.ErrOrStderr()
 			err = ssh.Run()
-			var exit *exec.ExitError
-			if errors.As(err, &exit) {
+			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				return cmdline.ExitError{Code: exit.ExitCode()}
 			}
 			return err

@@ -47,11 +47,7 @@ func newCredentials(now time.Time, user string, groups ...string) (Credentials, 
 	if err != nil {
 		return Credentials{}, err
 	}
-	key, err := pki.NewKey(pki.ECDSAP256)
-	if err != nil {
-		return Credentials{}, err
-	}
-	request, err := pki.NewRequest(key)
+	key, request, err := pki.NewKeyAndRequest(pki.ECDSAP256)
 	if err != nil {
 		return Credentials{}, err
 	}

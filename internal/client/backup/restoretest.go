@@ -96,10 +96,7 @@ func (h Host) testNewest(ctx context.Context, p namedStore, always bool) (tested
 
 // testOne tests one backup and records the result.
 func (h Host) testOne(ctx context.Context, p namedStore, i Info) error {
-	from := p.name
-	if from == "" {
-		from = h.Directory
-	}
+	from := cmp.Or(p.name, h.Directory)
 	h.say("testing %s from %s", i.Name, from)
 	objects, err := h.testRestore(ctx, p, i)
 	if ctx.Err() != nil {

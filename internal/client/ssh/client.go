@@ -206,8 +206,7 @@ func (p *Process) Close() error { return p.session.Close() }
 // Wait waits for the command to exit and returns its exit code.
 func (p *Process) Wait() (int, error) {
 	err := p.session.Wait()
-	var exit *ssh.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*ssh.ExitError](err); ok {
 		return exit.ExitStatus(), nil
 	}
 	return 0, err

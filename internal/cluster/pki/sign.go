@@ -23,6 +23,14 @@ func NewUserRequest(key []byte, user string, groups []string) ([]byte, error) {
 	return newRequest(key, pkix.Name{CommonName: user, Organization: groups})
 }
 
+// NewKeyAndRequest returns a new private key, and the result of NewRequest for it.
+func NewKeyAndRequest(a Algorithm) (key, request []byte, err error) {
+	if key, err = NewKey(a); err == nil {
+		request, err = NewRequest(key)
+	}
+	return key, request, err
+}
+
 func newRequest(key []byte, subject pkix.Name) ([]byte, error) {
 	k, err := parseKey(key)
 	if err != nil {

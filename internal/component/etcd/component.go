@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,11 +78,7 @@ func memberPorts(client, peer int, process string) []component.Port {
 // firstPort returns the port of the first URL in a comma-separated list, or 0 if it has none.
 func firstPort(urls string) int {
 	first, _, _ := strings.Cut(urls, ",")
-	u, err := url.Parse(first)
-	if err != nil {
-		return 0
-	}
-	port, _ := strconv.Atoi(u.Port()) // 0 if the URL has no port
+	port, _ := strconv.Atoi(portOf(first)) // 0 if the URL has no port
 	return port
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -138,14 +139,7 @@ one, and no members are made in its place.
 func (x External) wanted() bool { return x.Cluster != nil && x.Cluster.Etcd.External.Wanted() }
 
 // bootstrapped reports whether any reachable host has recorded that the cluster was bootstrapped.
-func (x External) bootstrapped() bool {
-	for _, f := range x.Hosts {
-		if f.Kubernetes.Formed {
-			return true
-		}
-	}
-	return false
-}
+func (x External) bootstrapped() bool { return inventory.Bootstrapped(x.Hosts) }
 
 // recordedIDs returns the sorted etcd cluster IDs that hosts have recorded. There is normally exactly one.
 func (x External) recordedIDs() []string {

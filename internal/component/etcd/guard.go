@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -312,10 +313,7 @@ func subjectHas(names []string) string { return subjectWithVerb(names, "has", "h
 func subjectIs(names []string) string  { return subjectWithVerb(names, "is", "are") }
 
 func subjectWithVerb(names []string, one, more string) string {
-	if len(names) == 1 {
-		return names[0] + " " + one
-	}
-	return joinWithAnd(names) + " " + more
+	return joinWithAnd(names) + " " + words.Plural(len(names), one, more)
 }
 
 func joinWithAnd(names []string) string {

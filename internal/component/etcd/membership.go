@@ -265,12 +265,7 @@ func boolean(b bool) int {
 	return 0
 }
 
-func orUnnamed(name string) string {
-	if name == "" {
-		return "an unnamed member"
-	}
-	return name
-}
+func orUnnamed(name string) string { return cmp.Or(name, "an unnamed member") }
 
 // nameOf returns the current or former host of a member, either in the cluster file or removed from it. It returns ""
 // if the host is unknown.

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -94,10 +95,7 @@ func (in MembershipInput) dataUnknown(host string) bool {
 
 // memberID returns the ID of the member whose data a host has, or "" if it is unknown.
 func memberID(e facts.Etcd) string {
-	if e.DataMember != "" {
-		return e.DataMember
-	}
-	return e.ID
+	return cmp.Or(e.DataMember, e.ID)
 }
 
 func lists(members []facts.EtcdMember, id string) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -70,9 +71,7 @@ func merge(existing, add *api.Config, former []string) (*api.Config, error) {
 		}
 		merged.Clusters[name] = c
 	}
-	for name, u := range add.AuthInfos {
-		merged.AuthInfos[name] = u
-	}
+	maps.Copy(merged.AuthInfos, add.AuthInfos)
 	for name, x := range add.Contexts {
 		if was := merged.Contexts[name]; was != nil {
 			x = x.DeepCopy()

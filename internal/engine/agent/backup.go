@@ -71,14 +71,7 @@ func (c *Client) OpenBackup(ctx context.Context, place, name string, by Holder, 
 }
 
 func (c *Client) backup(ctx context.Context, r protocol.BackupRequest, handle func(protocol.BackupReply)) error {
-	return receive(ctx, c, "Backup", &r, func(s grpc.ClientStream) error {
-		var reply protocol.BackupReply
-		err := s.RecvMsg(&reply)
-		if err == nil {
-			handle(reply)
-		}
-		return err
-	})
+	return stream(ctx, c, "Backup", &r, handle)
 }
 
 // BackupFile downloads a backup file from the host and writes it to to.

@@ -170,10 +170,7 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 // step's error.
 func (c *Client) supply(digest string, number int) {
 	if shared, ok := c.blobs.(SharedBlobs); ok && shared.Deliver(c.ctx, c, digest) {
-		select {
-		case c.up <- protocol.SessionUp{Cached: number}:
-		case <-c.ctx.Done():
-		}
+		c.send(protocol.SessionUp{Cached: number})
 		return
 	}
 	ctx := metadata.AppendToOutgoingContext(c.ctx, protocol.NumberKey, strconv.Itoa(number))
@@ -227,14 +224,16 @@ func (c *Client) give(a protocol.KeyRequest) {
 	if err != nil {
 		g = protocol.KeyReply{Number: a.Number, Failed: err.Error()}
 	}
+	c.send(protocol.SessionUp{Given: &g})
+}
+
+// send passes a message to sendLoop, unless the session has ended.
+func (c *Client) send(m protocol.SessionUp) {
 	select {
-	case c.up <- protocol.SessionUp{Given: &g}:
+	case c.up <- m:
 	case <-c.ctx.Done():
 	}
 }
-
-// Done returns a channel that is closed when either side ends the session.
-func (c *Client) Done() <-chan struct{} { return c.ctx.Done() }
 
 // Alive reports whether the session is still open, as far as the client knows.
 func (c *Client) Alive() bool { return c.ctx.Err() == nil }
@@ -341,10 +340,7 @@ func (c *Client) Unlock(ctx context.Context) error {
 // Finish tells the agent to finish the current resource and start no other. Calls with work left return
 // context.Canceled.
 func (c *Client) Finish() {
-	select {
-	case c.up <- protocol.SessionUp{Finish: true}:
-	case <-c.ctx.Done():
-	}
+	c.send(protocol.SessionUp{Finish: true})
 }
 
 func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.SessionDown, error) {
@@ -451,6 +447,18 @@ func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.
 	return r.Found, err
 }
 
+// Query collects one report, and decodes its result into a pointer.
+func (c *Client) Query(ctx context.Context, r resource.Report, result any) error {
+	found, err := c.Look(ctx, []resource.Report{r})
+	if err != nil {
+		return err
+	}
+	if why := found.Get(r.ID(), result); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
 // Certify asks the Kubernetes API to sign a user certificate, using the credentials on the host. It returns PEM.
 func (c *Client) Certify(ctx context.Context, u kubeapi.UserCertificate) ([]byte, error) {
 	var r protocol.CertifyReply
@@ -479,32 +487,33 @@ func (c *Client) Apply(ctx context.Context, s plan.Step, progress func(Progress)
 	if err != nil {
 		return err
 	}
-	return c.stream(ctx, "Apply", &protocol.ApplyRequest{Step: spec}, progress)
+	return stream(ctx, c, "Apply", &protocol.ApplyRequest{Step: spec}, progress)
 }
 
 // Remove undoes resources that Kubewright installed, in the given order.
 func (c *Client) Remove(ctx context.Context, ids []resource.ID, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{Resources: ids}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{Resources: ids}, progress)
 }
 
 // ResetWithData is like Reset, but also deletes etcd data that was not released. It serves "kubewright reset", which
 // checks membership itself and must be able to destroy a cluster.
 func (c *Client) ResetWithData(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true, EtcdData: true}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{All: true, EtcdData: true}, progress)
 }
 
 // Reset removes everything that Kubewright installed or recorded on the host, except etcd data that
 // etcdmember.Retired has not released.
 func (c *Client) Reset(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{All: true}, progress)
 }
 
-func (c *Client) stream(ctx context.Context, method string, request any, progress func(Progress)) error {
+// stream makes a server-streaming call, and passes each reply to handle.
+func stream[Reply any](ctx context.Context, c *Client, method string, request any, handle func(Reply)) error {
 	return receive(ctx, c, method, request, func(s grpc.ClientStream) error {
-		var p Progress
-		err := s.RecvMsg(&p)
+		var reply Reply
+		err := s.RecvMsg(&reply)
 		if err == nil {
-			progress(p)
+			handle(reply)
 		}
 		return err
 	})

@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -57,7 +56,7 @@ func (c *fence) expects(m *member, last history.LastRun, self agent.Holder) bool
 // checkFence reads the record of a host that was just locked. The caller must have called m.acquire.
 func (f *Fleet) checkFence(ctx context.Context, m *member, self agent.Holder) error {
 	reply, err := m.client.ReadHistory(ctx, protocol.HistoryLastRun)
-	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && ctx.Err() == nil {
+	if err != nil && !agent.IsLost(err) && ctx.Err() == nil {
 		return &agent.LostError{Host: m.host.Name, Err: err} // one hanging disk must not keep a majority from locking
 	} else if err != nil {
 		return err

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -14,14 +13,7 @@ func (f *Fleet) Query(ctx context.Context, host string, r resource.Report, resul
 	if err != nil {
 		return err
 	}
-	found, err := client.Look(ctx, []resource.Report{r})
-	if err != nil {
-		return err
-	}
-	if why := found.Get(r.ID(), result); why != "" {
-		return errors.New(why)
-	}
-	return nil
+	return client.Query(ctx, r, result)
 }
 
 // Login connects to a host as the next command would, and disconnects again. An open connection proves little, because

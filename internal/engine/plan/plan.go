@@ -2,8 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -360,8 +358,7 @@ func (p *Plan) Digest() string {
 	if err != nil {
 		panic(fmt.Sprintf("cannot encode a plan as JSON: %v", err)) // a plan holds only strings and lists
 	}
-	sum := sha256.Sum256(b)
-	return "sha256:" + hex.EncodeToString(sum[:])
+	return resource.DigestOf(b)
 }
 
 // displayed returns the changes without the fields that only classify them, which plans saved by older releases lack.

@@ -1,13 +1,12 @@
 package gather
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // cloudConfigs lists the files in which cloud-init stores the vendor data and user data from the cloud. They override
@@ -26,8 +25,8 @@ func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
 		return "", ""
 	}
 	files := []string{"/etc/cloud/cloud.cfg"}
-	more, err := g.env.Files.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	more, err := resource.ListIfExists(g.env, dir)
+	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
 	}
 	for _, name := range more {

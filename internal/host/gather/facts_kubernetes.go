@@ -80,8 +80,8 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			g.recordError(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
 		}
 	}
-	names, err := g.env.Files.List(manifests)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(g.env, manifests)
+	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", manifests, err))
 	}
 	port, of := "", map[string]map[string]string{}
@@ -222,8 +222,8 @@ func (g *gatherer) external() string {
 
 // hasEntries reports whether a directory exists and is not empty.
 func (g *gatherer) hasEntries(dir string) bool {
-	held, err := g.env.Files.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	held, err := resource.ListIfExists(g.env, dir)
+	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
 	}
 	return len(held) > 0

@@ -2,6 +2,7 @@
 package lock
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,10 +34,7 @@ type File struct {
 
 // TryLock acquires the lock, or returns its current holder.
 func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder, err error) {
-	path := l.Path
-	if path == "" {
-		path = DefaultPath
-	}
+	path := cmp.Or(l.Path, DefaultPath)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, nil, err
 	}

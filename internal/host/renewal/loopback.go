@@ -2,11 +2,13 @@ package renewal
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
 // maxUptime is the uptime after which an API server is restarted. The API server connects to itself with a loopback
@@ -24,14 +26,7 @@ func ranTooLong(ctx context.Context, env *resource.Env, server resource.StaticPo
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	pods, _ := resource.StaticPods(ctx, env, server.Name)
-	for _, pod := range pods {
-		containers, _ := env.CRI.Containers(ctx, pod.GetId())
-		for _, c := range containers {
-			if c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
-				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > maxUptime {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(pods, func(pod *cri.PodSandbox) bool {
+		return container.RunsLongerThan(ctx, env, pod, maxUptime)
+	})
 }

@@ -131,11 +131,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := pki.NewKey(pki.ECDSAP256)
-	if err != nil {
-		return nil, err
-	}
-	request, err := pki.NewRequest(key)
+	key, request, err := pki.NewKeyAndRequest(pki.ECDSAP256)
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,7 @@ package container
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -64,8 +62,8 @@ func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.O
 
 // stalePods returns the Pods that run with a stale copy, each with a description of the difference.
 func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
-	uids, err := env.Files.List(podsDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	uids, err := resource.ListIfExists(env, podsDir)
+	if err != nil {
 		return nil, fmt.Errorf("listing Pod directories: %w", err)
 	}
 	var suspects []string
@@ -91,14 +89,12 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 		if !slices.Contains(suspects, uid) || !slices.Contains(apiClients, appLabel(p)) {
 			continue
 		}
-		containers, err := env.CRI.Containers(ctx, p.GetId())
+		running, err := RunningIn(ctx, env, p)
 		if err != nil {
 			return nil, resource.TransientError{Err: err}
 		}
 		// A Pod without a running container gets a fresh copy when it starts.
-		if !slices.ContainsFunc(containers, func(c *cri.Container) bool {
-			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING
-		}) {
+		if running == nil {
 			continue
 		}
 		// Read the copy again: the Pod may have restarted since the first read.

@@ -1,8 +1,6 @@
 package container
 
 import (
-	"errors"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -28,8 +26,8 @@ func freeLeases(env *resource.Env, gone []attachment) error {
 		sandboxes[a.Sandbox], dirs[LeaseDir(a.Network)] = true, true
 	}
 	for dir := range dirs {
-		names, err := env.Files.List(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		names, err := resource.ListIfExists(env, dir)
+		if err != nil {
 			return err
 		}
 		for _, name := range names {

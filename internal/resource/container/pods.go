@@ -4,9 +4,7 @@ package container
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -72,11 +70,7 @@ func (p Pods) isNamespaceMount(path string) bool { return strings.HasPrefix(path
 
 // tasks lists the running containers.
 func (p Pods) tasks(env *resource.Env) ([]string, error) {
-	list, err := env.Files.List(p.Tasks)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return list, err
+	return resource.ListIfExists(env, p.Tasks)
 }
 
 // Diff reports no changes.

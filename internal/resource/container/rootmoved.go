@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strconv"
@@ -89,10 +88,7 @@ func isWithin(name, dir string) bool {
 }
 
 func holdsData(env *resource.Env, dir string) (bool, error) {
-	names, err := env.Files.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
+	names, err := resource.ListIfExists(env, dir)
 	return slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" }), err
 }
 

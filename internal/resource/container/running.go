@@ -2,6 +2,7 @@ package container
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -30,4 +31,13 @@ func RunningIn(ctx context.Context, env *resource.Env, pods ...*cri.PodSandbox) 
 		}
 	}
 	return nil, nil
+}
+
+// RunsLongerThan reports whether a sandbox has a running container that is older than age. It reports false on errors.
+func RunsLongerThan(ctx context.Context, env *resource.Env, pod *cri.PodSandbox, age time.Duration) bool {
+	containers, _ := env.CRI.Containers(ctx, pod.GetId())
+	return slices.ContainsFunc(containers, func(c *cri.Container) bool {
+		return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
+			env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > age
+	})
 }

@@ -81,8 +81,8 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		dir, ending string
 		read        func([]byte) ([]byte, error)
 	}{{PKIDir, ".crt", same}, {PKIDir + "/etcd", ".crt", same}, {path.Dir(PKIDir), ".conf", inside}} {
-		names, err := env.Files.List(place.dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		names, err := resource.ListIfExists(env, place.dir)
+		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", place.dir, err)
 		}
 		for _, name := range names {

@@ -48,10 +48,7 @@ func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Reque
 	if _, err := needCA(env, r.CA); err != nil {
 		return nil, nil, err
 	}
-	if key, err = pki.NewKey(r.Algorithm); err != nil {
-		return nil, nil, err
-	}
-	request, err := pki.NewRequest(key)
+	key, request, err := pki.NewKeyAndRequest(r.Algorithm)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -117,8 +117,8 @@ func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (s
 // kubeletPairs returns the names of the kubelet's client certificate files, including the key file of a pending
 // request.
 func kubeletPairs(env *resource.Env) ([]string, error) {
-	names, err := env.Files.List(kubeletPKIDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(env, kubeletPKIDir)
+	if err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(names, func(name string) bool {

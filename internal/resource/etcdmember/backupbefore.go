@@ -48,12 +48,9 @@ func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.
 		return resource.Observed{}, err
 	}
 	now := env.Kernel.Now()
-	if slices.ContainsFunc(found.(BackupsFound).Backups, func(i backup.Info) bool {
+	return resource.PresentIf(slices.ContainsFunc(found.(BackupsFound).Backups, func(i backup.Info) bool {
 		return i.Good() && i.Kubernetes == b.Of && now.Sub(i.Test.Time) < testedWithin && now.Sub(i.Time) < takenWithin
-	}) {
-		return resource.Observed{State: resource.Present}, nil
-	}
-	return resource.Observed{State: resource.Absent}, nil
+	})), nil
 }
 
 // Diff reports that a backup must be taken.

@@ -68,8 +68,8 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		found.Signer = key.Signer()
 	}
 	r.Directory = cmp.Or(r.Directory, told.Directory)
-	names, err := env.Files.List(r.Directory)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(env, r.Directory)
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {

@@ -3,10 +3,8 @@ package etcdmember
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"strconv"
 
@@ -46,8 +44,8 @@ func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	held, err := env.Files.List(r.member())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	held, err := resource.ListIfExists(env, r.member())
+	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"restore": mark.Text}}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -41,10 +40,7 @@ func (r Retired) ID() resource.ID { return resource.ID{Kind: "etcd-data-retired"
 // Observe reports Absent while the directory holds data that has not been released.
 func (r Retired) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	protected, err := Protected(env, r.DataDir)
-	if protected {
-		return resource.Observed{State: resource.Absent}, err
-	}
-	return resource.Observed{State: resource.Present}, err
+	return resource.PresentIf(!protected), err
 }
 
 // Diff announces the release.
@@ -114,25 +110,16 @@ var segment = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
 
 // Protected reports whether a directory holds a member's log or database that Retired has not released.
 func Protected(env *resource.Env, dir string) (bool, error) {
-	top, err := list(env, dir)
+	top, err := resource.ListIfExists(env, dir)
 	if err != nil || !slices.Contains(top, "member") {
 		return false, err
 	}
-	member, err := list(env, path.Join(dir, "member"))
+	member, err := resource.ListIfExists(env, path.Join(dir, "member"))
 	if err != nil || slices.Contains(member, path.Base(retiredMark)) {
 		return false, err
 	}
-	log, logErr := list(env, path.Join(dir, "member/wal"))
-	snapshots, snapErr := list(env, path.Join(dir, "member/snap"))
+	log, logErr := resource.ListIfExists(env, path.Join(dir, "member/wal"))
+	snapshots, snapErr := resource.ListIfExists(env, path.Join(dir, "member/snap"))
 	holdsData := slices.ContainsFunc(log, segment.MatchString) || slices.Contains(snapshots, "db")
 	return holdsData, errors.Join(logErr, snapErr)
-}
-
-// list returns the entries of a directory, and none if it does not exist.
-func list(env *resource.Env, dir string) ([]string, error) {
-	names, err := env.Files.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
 }

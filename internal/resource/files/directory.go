@@ -165,8 +165,8 @@ func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) er
 	if d.ownEntries() == nil {
 		return deleteAll(d.Path)
 	}
-	names, err := env.Files.List(d.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(env, d.Path)
+	if err != nil {
 		return err
 	}
 	kept := slices.DeleteFunc(slices.Clone(names),

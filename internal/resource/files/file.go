@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -103,7 +102,7 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	if _, err := io.Copy(io.MultiWriter(hash, &prefixWriter{&text, resource.MaxText}), r); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading %s: %w", f.Path, err)
 	}
-	o.Values["digest"] = "sha256:" + hex.EncodeToString(hash.Sum(nil))
+	o.Values["digest"] = resource.HashDigest(hash)
 	if o.Values["digest"] != f.Digest && i.Size <= resource.MaxText {
 		o.Text, _ = f.displayText(text.Bytes(), i.Mode)
 	}

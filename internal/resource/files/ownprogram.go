@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -43,7 +42,7 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err := errors.Join(err, own.Close()); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
-	digest := "sha256:" + hex.EncodeToString(sum.Sum(nil))
+	digest := resource.HashDigest(sum)
 	o, err := p.file(digest).Observe(ctx, env)
 	if err == nil && o.State == resource.Present {
 		o.Values["wanted"] = digest

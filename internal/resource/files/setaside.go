@@ -2,9 +2,7 @@ package files
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -54,10 +52,7 @@ func (d SetAside) needsMove(env *resource.Env) (bool, error) {
 }
 
 func isNonEmptyDir(env *resource.Env, dir string) (bool, error) {
-	names, err := env.Files.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
+	names, err := resource.ListIfExists(env, dir)
 	if err != nil {
 		return false, fmt.Errorf("listing %s: %w", dir, err)
 	}

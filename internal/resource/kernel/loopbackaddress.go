@@ -32,10 +32,7 @@ func (a LoopbackAddress) Observe(ctx context.Context, env *resource.Env) (resour
 		return resource.Observed{State: resource.Present}, nil
 	}
 	list, err := env.Output(ctx, "ip", "address", "show", "dev", "lo")
-	if !strings.Contains(list, " "+a.Address+"/") {
-		return resource.Observed{State: resource.Absent}, err
-	}
-	return resource.Observed{State: resource.Present}, err
+	return resource.PresentIf(strings.Contains(list, " "+a.Address+"/")), err
 }
 
 // Diff reports that the address will be restored.

@@ -113,8 +113,8 @@ func (s Sysctl) sideEffects(env *resource.Env) ([]string, error) {
 		return nil, nil
 	}
 	dir := "/proc/sys/" + strings.ReplaceAll(strings.TrimSuffix(family, "."), ".", "/")
-	interfaces, err := env.Files.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	interfaces, err := resource.ListIfExists(env, dir)
+	if err != nil {
 		return nil, fmt.Errorf("listing per-interface kernel parameters: %w", err)
 	}
 	for _, i := range interfaces {

@@ -33,8 +33,8 @@ func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) (any, erro
 }
 
 func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]string, error) {
-	uids, err := env.Files.List(kubeletPods)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	uids, err := resource.ListIfExists(env, kubeletPods)
+	if err != nil {
 		return nil, err
 	}
 	pods := []string{}

@@ -60,10 +60,7 @@ func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if len(stale) > 0 {
-		return resource.Observed{State: resource.Absent}, nil
-	}
-	return resource.Observed{State: resource.Present}, nil
+	return resource.PresentIf(len(stale) == 0), nil
 }
 
 // Diff does not list individual objects, because they change constantly.

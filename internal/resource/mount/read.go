@@ -110,8 +110,8 @@ func (h host) unitFiles() (map[string]string, error) {
 	// A later directory overrides an earlier one.
 	for _, dir := range []string{"/lib/systemd/system", "/usr/lib/systemd/system", "/usr/local/lib/systemd/system",
 		"/run/systemd/system", facts.UnitDir} {
-		names, err := h.env.Files.List(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		names, err := resource.ListIfExists(h.env, dir)
+		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", dir, err)
 		}
 		for _, name := range names {

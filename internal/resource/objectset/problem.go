@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -89,10 +90,7 @@ const maxProblems = 3
 // summarize joins the messages that are not empty.
 func summarize(problems []string) string {
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p string) bool { return p == "" })
-	if more := len(problems) - maxProblems; more > 0 {
-		problems = append(problems[:maxProblems], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(problems, "; ")
+	return strings.Join(words.Truncate(problems, maxProblems), "; ")
 }
 
 // deadWebhooks remembers the kinds and namespaces for which a webhook did not respond. Each such request can take 10

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
@@ -83,11 +84,7 @@ func flannelSettled(ctx context.Context, env *resource.Env) bool {
 	// The runtime's own probe reports its errors.
 	pods, _ := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
 	return slices.ContainsFunc(pods, func(pod *cri.PodSandbox) bool {
-		containers, _ := env.CRI.Containers(ctx, pod.GetId())
-		return slices.ContainsFunc(containers, func(c *cri.Container) bool {
-			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
-				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > flannelStartTime
-		})
+		return container.RunsLongerThan(ctx, env, pod, flannelStartTime)
 	})
 }
 

@@ -47,8 +47,8 @@ func (l AddressLeases) dir() string { return container.LeaseDir(l.Network) }
 
 // readLeases returns the leases in a directory, by address.
 func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
-	names, err := env.Files.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(env, dir)
+	if err != nil {
 		return nil, fmt.Errorf("listing the addresses of Pods: %w", err)
 	}
 	leases := map[netip.Addr]lease{}

@@ -12,6 +12,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
 // PodRules restarts a running Pod that has lost its nftables rules. After "nft flush ruleset", the first command in
@@ -81,20 +82,13 @@ func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cr
 	}
 	allowance := r.allowance(ctx)
 	return slices.DeleteFunc(pods, func(p *cri.PodSandbox) bool {
-		containers, _ := env.CRI.Containers(ctx, p.GetId())
-		return !slices.ContainsFunc(containers, func(c *cri.Container) bool {
-			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
-				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > allowance
-		})
+		return !container.RunsLongerThan(ctx, env, p, allowance)
 	})
 }
 
 // Observe returns Absent if a Pod runs without its rules.
 func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if len(r.podsWithoutRules(ctx, env)) > 0 {
-		return resource.Observed{State: resource.Absent}, nil
-	}
-	return resource.Observed{State: resource.Present}, nil
+	return resource.PresentIf(len(r.podsWithoutRules(ctx, env)) == 0), nil
 }
 
 // Diff reports the restart. It is marked as disruptive, so that the group's rollout limit applies in case the Pods are

@@ -67,8 +67,8 @@ func (m ManifestCopies) copies(env *resource.Env) ([]string, error) {
 
 // manifestFiles returns the names of the files that the kubelet reads in the static Pod directory.
 func manifestFiles(env *resource.Env, dir string) ([]string, error) {
-	names, err := env.Files.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := resource.ListIfExists(env, dir)
+	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", dir, err)
 	}
 	var manifests []string

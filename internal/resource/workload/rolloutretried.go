@@ -30,10 +30,8 @@ func (r RolloutRetried) ID() resource.ID {
 
 // Observe returns Absent if a retry is due. It leaves read errors for the probe to report.
 func (r RolloutRetried) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if _, u := r.backingOff(ctx, env); u != nil {
-		return resource.Observed{State: resource.Absent}, nil
-	}
-	return resource.Observed{State: resource.Present}, nil
+	_, u := r.backingOff(ctx, env)
+	return resource.PresentIf(u == nil), nil
 }
 
 // backingOff returns the workload if its controller failed to create Pods that would now be admitted, and else nil.

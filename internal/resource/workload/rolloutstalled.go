@@ -28,10 +28,8 @@ func (r RolloutNotStalled) ID() resource.ID {
 
 // Observe returns Absent if Pods are due for replacement. It leaves read errors for the probe to report.
 func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if _, due, _ := r.nextBatch(ctx, env); len(due) > 0 {
-		return resource.Observed{State: resource.Absent}, nil
-	}
-	return resource.Observed{State: resource.Present}, nil
+	_, due, _ := r.nextBatch(ctx, env)
+	return resource.PresentIf(len(due) == 0), nil
 }
 
 // Diff reports the replacement of outdated Pods.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -21,10 +22,7 @@ type Version struct {
 
 // Show prints the version as text.
 func (v Version) Show(w io.Writer) error {
-	commit := v.Commit
-	if commit == "" {
-		commit = "unknown"
-	}
+	commit := cmp.Or(v.Commit, "unknown")
 	_, err := fmt.Fprintf(w, "kubewright  %s\ncommit      %s\nplatform    %s, %s\nbundles of  Kubernetes %s\n",
 		v.Version, commit, v.Platform, v.Go, strings.Join(v.Kubernetes, ", "))
 	return err
