@@ -10,6 +10,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // The types of a collection and of its entries that are not images.
@@ -71,11 +73,8 @@ type CollectedImage struct {
 }
 
 // Platforms returns the platforms for which the image was downloaded.
-func (i CollectedImage) Platforms() (platforms []string) {
-	for _, m := range i.Manifests {
-		platforms = append(platforms, m.Platform.String())
-	}
-	return platforms
+func (i CollectedImage) Platforms() []string {
+	return lists.Map(i.Manifests, func(m v1.Descriptor) string { return m.Platform.String() })
 }
 
 // Downloaded returns the images that the collection itself holds.

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // collectedDir is the subdirectory of a store that holds collections.
@@ -56,13 +57,9 @@ func (s *Store) PublishCollection(ctx context.Context, c Contents) (*Collection,
 }
 
 func (s *Store) publishCollections(ctx context.Context, indexes []v1.Descriptor) ([]*Collection, error) {
-	var added []*Collection
-	for _, d := range indexes {
-		c, err := s.Collected().readCollection(d)
-		if err != nil {
-			return nil, err
-		}
-		added = append(added, c)
+	added, err := lists.TryMap(indexes, s.Collected().readCollection)
+	if err != nil {
+		return nil, err
 	}
 	return added, s.replaceCollections(ctx, func(list []v1.Descriptor) []v1.Descriptor {
 		for _, c := range added {

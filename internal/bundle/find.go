@@ -3,6 +3,8 @@ package bundle
 import (
 	"path"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // ShortName returns the last element of an image name, without the tag: "kube-proxy". Docker Hub images keep their
@@ -18,22 +20,12 @@ func (p Part) ShortName() string {
 
 // Image returns the image with the given short name. It ignores test-only images.
 func (b *Bundle) Image(short string) (Part, bool) {
-	for _, p := range b.Parts {
-		if p.Kind == Image && !p.Test && p.ShortName() == short {
-			return p, true
-		}
-	}
-	return Part{}, false
+	return lists.Find(b.Parts, func(p Part) bool { return p.Kind == Image && !p.Test && p.ShortName() == short })
 }
 
 // ImageNamed returns the image with the given full name. It ignores test-only images.
 func (b *Bundle) ImageNamed(name string) (Part, bool) {
-	for _, p := range b.Parts {
-		if p.Kind == Image && !p.Test && p.Name == name {
-			return p, true
-		}
-	}
-	return Part{}, false
+	return lists.Find(b.Parts, func(p Part) bool { return p.Kind == Image && !p.Test && p.Name == name })
 }
 
 // Program returns the host binary with the given name.

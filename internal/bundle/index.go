@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // NotFoundError reports that the store does not contain the requested bundle.
@@ -234,13 +235,9 @@ func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 			own[p.Name+" "+p.Digest] = true
 		}
 	}
-	var list []v1.Descriptor
-	for _, d := range index.Manifests {
-		if d.ArtifactType != BundleType && !own[d.Annotations[RefNameAnnotation]+" "+d.Digest.String()] {
-			list = append(list, d)
-		}
-	}
-	return list
+	return lists.Filter(index.Manifests, func(d v1.Descriptor) bool {
+		return d.ArtifactType != BundleType && !own[d.Annotations[RefNameAnnotation]+" "+d.Digest.String()]
+	})
 }
 
 // rootIndex builds the content of index.json. It lists the bundles and, for tools that do not understand bundles, each
@@ -303,11 +300,5 @@ func (s *Store) index() (*v1.IndexManifest, error) {
 }
 
 func bundlesOf(index *v1.IndexManifest) []v1.Descriptor {
-	var list []v1.Descriptor
-	for _, d := range index.Manifests {
-		if d.ArtifactType == BundleType {
-			list = append(list, d)
-		}
-	}
-	return list
+	return lists.Filter(index.Manifests, func(d v1.Descriptor) bool { return d.ArtifactType == BundleType })
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Fault describes a missing or corrupt blob and the parts that are unusable as a result.
@@ -77,9 +79,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 			f = &Fault{Digest: d.Digest.String(), Wrong: wrong.Error(), Path: path}
 			faults[path] = f
 		}
-		if !slices.Contains(f.Breaks, what) {
-			f.Breaks = append(f.Breaks, what)
-		}
+		f.Breaks = lists.AppendNew(f.Breaks, what)
 		return false, nil
 	}
 	err = s.walk(index, check)

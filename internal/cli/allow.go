@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -20,10 +21,7 @@ func (f *clusterFlags) addAllow(c *cobra.Command) {
 
 // addAllowFor adds --allow, which accepts the given reasons.
 func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason) {
-	var names []string
-	for _, r := range reasons {
-		names = append(names, string(r))
-	}
+	names := lists.Map(reasons, func(r condition.Reason) string { return string(r) })
 	valid := strings.Join(names, ", ")
 	c.Flags().Func("allow", "override refusals with this `reason`; may be repeated: "+valid, func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
@@ -39,10 +37,7 @@ func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason
 
 // allowFlags returns the flags that apply needs for a plan, each after a space.
 func allowFlags(p *plan.Plan) string {
-	var flags []string
-	for _, f := range p.Overridden() {
-		flags = append(flags, " "+f.Reason.Flag())
-	}
+	flags := lists.Map(p.Overridden(), func(f plan.Finding) string { return " " + f.Reason.Flag() })
 	slices.Sort(flags)
 	return strings.Join(slices.Compact(flags), "")
 }

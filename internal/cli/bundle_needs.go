@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -41,9 +42,7 @@ func addNeeds(o *build.Options, c *cluster.Cluster) error {
 		if slices.Contains(o.Without, name) {
 			return cmdline.Usagef("the cluster file needs %s; remove --without %[1]s or --file", name)
 		}
-		if !slices.Contains(o.With, name) {
-			o.With = append(o.With, name)
-		}
+		o.With = lists.AppendNew(o.With, name)
 	}
 	return nil
 }

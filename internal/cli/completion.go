@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -44,10 +45,7 @@ func addCompletions(root *cobra.Command) {
 
 // completeFlags registers completion for a command's flags, chosen by flag name.
 func completeFlags(c *cobra.Command) {
-	var roles []string
-	for _, r := range v1alpha1.Roles {
-		roles = append(roles, string(r))
-	}
+	roles := lists.Map(v1alpha1.Roles, func(r v1alpha1.Role) string { return string(r) })
 	from := hostChoices
 	if c.HasParent() && c.Parent().Name() == "backup" { // there, --from names a backup
 		from = fixedChoices(operation.Newest)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
@@ -38,10 +39,7 @@ to a voting member once it has caught up.`,
 			for i := 0; i < len(args); i += 2 {
 				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1]})
 			}
-			var of []v1alpha1.Role
-			for _, r := range roles {
-				of = append(of, v1alpha1.Role(r))
-			}
+			of := lists.Map(roles, func(r string) v1alpha1.Role { return v1alpha1.Role(r) })
 			if len(of) == 0 {
 				return cmdline.Usagef("--role: expected at least one of %v", v1alpha1.Roles)
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
@@ -87,13 +88,7 @@ func (c *Cluster) Host(name string) *v1alpha1.Host {
 
 // With returns the hosts that have a role, in the order of the cluster file.
 func (c *Cluster) With(role v1alpha1.Role) []v1alpha1.Host {
-	var hosts []v1alpha1.Host
-	for _, h := range c.Hosts {
-		if slices.Contains(h.Roles, role) {
-			hosts = append(hosts, h)
-		}
-	}
-	return hosts
+	return lists.Filter(c.Hosts, func(h v1alpha1.Host) bool { return slices.Contains(h.Roles, role) })
 }
 
 // EtcdHosts returns the hosts that run members of the main etcd cluster: those with the etcd role or, if there are
@@ -120,13 +115,9 @@ func (c *Cluster) HasAnyMember(h v1alpha1.Host) bool {
 
 // CoreHosts returns the control plane and etcd hosts. A run must lock a majority of them.
 func (c *Cluster) CoreHosts() []v1alpha1.Host {
-	var hosts []v1alpha1.Host
-	for _, h := range c.Hosts {
-		if slices.Contains(h.Roles, v1alpha1.ControlPlane) || slices.Contains(h.Roles, v1alpha1.Etcd) {
-			hosts = append(hosts, h)
-		}
-	}
-	return hosts
+	return lists.Filter(c.Hosts, func(h v1alpha1.Host) bool {
+		return slices.Contains(h.Roles, v1alpha1.ControlPlane) || slices.Contains(h.Roles, v1alpha1.Etcd)
+	})
 }
 
 // The names of the disruption groups. GroupOf selects a host's primary group.
@@ -164,9 +155,6 @@ func (f File) Permissions() fs.FileMode {
 }
 
 // Names returns the names of hosts, in the same order.
-func Names(hosts []v1alpha1.Host) (names []string) {
-	for _, h := range hosts {
-		names = append(names, h.Name)
-	}
-	return names
+func Names(hosts []v1alpha1.Host) []string {
+	return lists.Map(hosts, func(h v1alpha1.Host) string { return h.Name })
 }

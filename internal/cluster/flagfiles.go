@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // IsFor reports whether a host receives the file.
@@ -19,12 +20,7 @@ func (f File) IsFor(h v1alpha1.Host) bool {
 
 // FileOn returns the user-supplied file that a host receives at a path.
 func (c *Cluster) FileOn(h v1alpha1.Host, path string) (File, bool) {
-	for _, f := range c.Files {
-		if f.Path == path && f.IsFor(h) {
-			return f, true
-		}
-	}
-	return File{}, false
+	return lists.Find(c.Files, func(f File) bool { return f.Path == path && f.IsFor(h) })
 }
 
 // etcdReadsUserFiles reports whether a flag of etcd names a user-supplied file.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -158,9 +159,6 @@ func (l List) Applications(c *cluster.Cluster, api kubeapi.API) (reports []resou
 }
 
 // AsProbes converts rollouts to probes, for use in plan.Step.Ensures.
-func AsProbes(rollouts []workload.Rollout) (probes []resource.Probe) {
-	for _, r := range rollouts {
-		probes = append(probes, r)
-	}
-	return probes
+func AsProbes(rollouts []workload.Rollout) []resource.Probe {
+	return lists.Map(rollouts, func(r workload.Rollout) resource.Probe { return r })
 }

@@ -1,9 +1,8 @@
 package component
 
 import (
-	"slices"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -25,9 +24,7 @@ func (c Context) CheckBundles(h v1alpha1.Host, sets ...*bundle.Set) (list []plan
 		if _, why := c.lookUp(s, h); why != nil {
 			f := plan.Finding{Reason: condition.NoBundle, Host: h.Name, Blocks: true, Message: why.Reason,
 				Remedy: why.Remedy}
-			if !slices.Contains(list, f) {
-				list = append(list, f)
-			}
+			list = lists.AppendNew(list, f)
 		}
 	}
 	return list

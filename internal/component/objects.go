@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -17,11 +18,8 @@ func (c Context) OnlyObjects(name string, objects []kubeapi.Object) []resource.R
 }
 
 // AsResources converts objects for use in plan.Step.Resources.
-func AsResources(objects []kubeapi.Object) (list []resource.Resource) {
-	for _, o := range objects {
-		list = append(list, o)
-	}
-	return list
+func AsResources(objects []kubeapi.Object) []resource.Resource {
+	return lists.Map(objects, func(o kubeapi.Object) resource.Resource { return o })
 }
 
 // ObjectSet describes a component that consists of the given objects.

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -72,9 +73,7 @@ func (o Options) Digests(c *cluster.Cluster, h v1alpha1.Host) []string {
 // webhook's kubeconfig and its CA. It also returns the user-supplied files among them.
 func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, users []files.File) {
 	for _, f := range staticpod.Files(o.Args) {
-		if !slices.Contains(paths, f.Path) {
-			paths = append(paths, f.Path)
-		}
+		paths = lists.AppendNew(paths, f.Path)
 	}
 	for i := 0; i < len(paths); i++ {
 		f, found := c.FileOn(h, paths[i])

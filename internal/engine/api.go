@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -60,13 +61,9 @@ func (s *Session) QueryPodTargets(ctx context.Context) (targets kubeapi.PodTarge
 
 // ReadyControlPlanes returns the control planes whose API servers are ready.
 func ReadyControlPlanes(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
-	var list []v1alpha1.Host
-	for _, h := range c.With(v1alpha1.ControlPlane) {
-		if hosts[h.Name].Kubernetes.API {
-			list = append(list, h)
-		}
-	}
-	return list
+	return lists.Filter(c.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
+		return hosts[h.Name].Kubernetes.API
+	})
 }
 
 // NotReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.

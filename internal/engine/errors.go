@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -72,10 +73,7 @@ var ErrInterrupted = errors.New(
 
 // partialError returns the error of a partial round that ran, or nil if all its steps succeeded.
 func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error {
-	var all []error
-	for _, f := range refused {
-		all = append(all, f.Err)
-	}
+	all := lists.Map(refused, func(f run.Failure) error { return f.Err })
 	for _, f := range result.Failed {
 		all = append(all, onHost(f.Step.Host, f.Err))
 	}

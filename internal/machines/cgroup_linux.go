@@ -13,6 +13,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // hierarchy is one mounted cgroup tree: the single tree of cgroup v2, or one of the trees of v1.
@@ -218,14 +220,9 @@ func (g cgroup) pids() ([]int, error) {
 		if err != nil {
 			return nil // the cgroup was removed, or is threaded and its parent lists its processes
 		}
-		for _, p := range strings.Fields(string(procs)) {
-			pid, err := strconv.Atoi(p)
-			if err != nil {
-				return err
-			}
-			all = append(all, pid)
-		}
-		return nil
+		pids, err := lists.TryMap(strings.Fields(string(procs)), strconv.Atoi)
+		all = append(all, pids...)
+		return err
 	})
 	return all, err
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 const (
@@ -465,12 +467,7 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 // so the machine sees only that its packets get no replies.
 func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
-		for _, p := range pairs {
-			if !slices.Contains(cuts, p) {
-				cuts = append(cuts, p)
-			}
-		}
-		return cuts
+		return lists.AppendNew(cuts, pairs...)
 	})
 }
 

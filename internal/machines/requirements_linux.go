@@ -13,6 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // requiredTools lists the binaries needed to create machines, with the Debian packages that provide them.
@@ -38,9 +40,7 @@ func (s *Set) checkRequirements() error {
 	for _, t := range requiredTools {
 		if _, err := exec.LookPath(t.program); err != nil {
 			missing = append(missing, "command "+t.program)
-			if !slices.Contains(packages, t.debianPackage) {
-				packages = append(packages, t.debianPackage)
-			}
+			packages = lists.AppendNew(packages, t.debianPackage)
 		}
 	}
 	if len(packages) > 0 {
@@ -222,12 +222,7 @@ func (s *Set) loadShared() {
 	isLoaded := func(module string) bool { _, err := os.Stat("/sys/module/" + module); return err == nil }
 	before := slices.DeleteFunc(slices.Clone(sharedModules), func(m string) bool { return !isLoaded(m) })
 	loadModules(sharedModules...)
-	var loaded []string
-	for _, m := range sharedModules {
-		if isLoaded(m) && !slices.Contains(before, m) {
-			loaded = append(loaded, m)
-		}
-	}
+	loaded := lists.Filter(sharedModules, func(m string) bool { return isLoaded(m) && !slices.Contains(before, m) })
 	if len(loaded) == 0 {
 		return
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Set is a set of machines. It is safe for concurrent use by goroutines and processes; methods that change the set are
@@ -154,11 +156,7 @@ func Names(stateDir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, f := range found {
-		names = append(names, filepath.Base(filepath.Dir(f)))
-	}
-	return names, nil
+	return lists.Map(found, func(f string) string { return filepath.Base(filepath.Dir(f)) }), nil
 }
 
 func (s *Set) load() (state, error) {

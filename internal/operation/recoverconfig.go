@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
@@ -117,10 +118,7 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 	for _, h := range spec.Hosts {
 		is, ok := known[h.Name]
 		delete(known, h.Name)
-		var roles []string
-		for _, r := range h.Roles {
-			roles = append(roles, string(r))
-		}
+		roles := lists.Map(h.Roles, func(r v1alpha1.Role) string { return string(r) })
 		switch {
 		case !ok:
 			list = append(list, fmt.Sprintf("%s is in the file but has never been reached", h.Name))
@@ -276,9 +274,6 @@ func fileTargets(f v1alpha1.File) string {
 	if len(f.Roles) == 0 {
 		return "all hosts"
 	}
-	var roles []string
-	for _, r := range f.Roles {
-		roles = append(roles, string(r))
-	}
+	roles := lists.Map(f.Roles, func(r v1alpha1.Role) string { return string(r) })
 	return "hosts with the role " + strings.Join(roles, " or ")
 }

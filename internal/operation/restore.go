@@ -13,6 +13,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -202,9 +203,7 @@ func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (Restor
 	whole, err := r.restoredCluster(v)
 	preview.Careful = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Careful })
 	for _, step := range r.stopSteps(v) {
-		if !slices.Contains(preview.Ends, step.Host) {
-			preview.Ends = append(preview.Ends, step.Host)
-		}
+		preview.Ends = lists.AppendNew(preview.Ends, step.Host)
 	}
 	return preview, err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/mounts"
@@ -28,10 +29,7 @@ func checkMountsForRecovery(e cluster.EtcdCluster, hosts map[string]facts.Host) 
 
 // mountError returns an error that lists the missing mounts, or nil if no mount is missing.
 func mountError(result string, missing []plan.Finding) error {
-	var all []error
-	for _, f := range missing {
-		all = append(all, errors.New(f.String()))
-	}
+	all := lists.Map(missing, func(f plan.Finding) error { return errors.New(f.String()) })
 	if len(all) == 0 {
 		return nil
 	}

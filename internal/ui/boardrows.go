@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 )
 
@@ -63,10 +64,7 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	}
 	rows := []Row{{}, head}
 	if room -= len(rows); len(b.names) <= room {
-		var lines []hostLine
-		for _, name := range b.names {
-			lines = append(lines, b.line(b.hosts[name], now))
-		}
+		lines := lists.Map(b.names, func(name string) hostLine { return b.line(b.hosts[name], now) })
 		table := b.layOut(lines, width)
 		return slices.Concat(rows, table, b.details(lines, table, width, room-len(table)))
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
@@ -65,10 +66,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 
 // names joins host names with commas. The caller truncates the line.
 func names(hosts []*boardHost) string {
-	var list []string
-	for _, h := range hosts {
-		list = append(list, h.name)
-	}
+	list := lists.Map(hosts, func(h *boardHost) string { return h.name })
 	return strings.Join(list, ", ")
 }
 
@@ -173,10 +171,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
 	// Leave room for busy hosts, even if many have failed.
 	shown := min(len(wrong), max(room-len(busy), room*2/3))
-	var lines []hostLine
-	for _, h := range wrong[:shown] {
-		lines = append(lines, b.line(h, now))
-	}
+	lines := lists.Map(wrong[:shown], func(h *boardHost) hostLine { return b.line(h, now) })
 	more := len(wrong) - shown
 	rest := room - shown
 	if rest < len(busy) || more > 0 {

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
 )
@@ -65,10 +65,7 @@ func ParseMirrors(list []string) (map[string]*url.URL, error) {
 
 // settings returns the cluster file's entry for a host, or the zero value.
 func (a Access) settings(host string) cluster.Registry {
-	if i := slices.IndexFunc(a.Registries, func(r cluster.Registry) bool { return r.Host == host }); i >= 0 {
-		return a.Registries[i]
-	}
-	return cluster.Registry{}
+	return lists.First(a.Registries, func(r cluster.Registry) bool { return r.Host == host })
 }
 
 // login returns the cluster file's login for a host, or nil.

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 )
@@ -91,9 +92,7 @@ func (o Options) collectCharts(ctx context.Context, store *bundle.Store) (list [
 		if chart.Digest, chart.Size, err = store.Collected().Put(bytes.NewReader(c.Archive)); err != nil {
 			return nil, err
 		}
-		if !slices.Contains(list, chart) {
-			list = append(list, chart)
-		}
+		list = lists.AppendNew(list, chart)
 	}
 	return list, nil
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 )
 
@@ -17,11 +18,8 @@ type imageUse struct {
 }
 
 // listedUses returns the uses for an entry's images field. Their Pods are unknown, and so may run on any node.
-func listedUses(images []string) (uses []imageUse) {
-	for _, image := range images {
-		uses = append(uses, imageUse{Image: image, ControlPlanes: true})
-	}
-	return uses
+func listedUses(images []string) []imageUse {
+	return lists.Map(images, func(image string) imageUse { return imageUse{Image: image, ControlPlanes: true} })
 }
 
 func manifestUses(m application.Manifest) []imageUse {

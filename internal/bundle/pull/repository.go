@@ -11,6 +11,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // repository is a client for one repository in a registry (OCI Distribution Specification 1.1).
@@ -90,10 +92,7 @@ func (r *repository) readSignature(ctx context.Context, l signatureLayer) ([]byt
 // mirror could substitute any other image of the same signer.
 func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]signatureLayer, error) {
 	m, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex+".sig")
-	var layers []signatureLayer
-	for _, l := range m.Layers {
-		layers = append(layers, signatureLayer{l, m.servedBy})
-	}
+	layers := lists.Map(m.Layers, func(l v1.Descriptor) signatureLayer { return signatureLayer{l, m.servedBy} })
 	return layers, err
 }
 

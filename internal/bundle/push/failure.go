@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Denied reports whether a push failed because of authentication or authorization.
@@ -32,10 +34,7 @@ func (t Target) explain(err error, uploads []upload) error {
 	if !is || !slices.ContainsFunc(e.Errors, isNameUnknown) {
 		return err
 	}
-	var repositories []string
-	for _, u := range uploads {
-		repositories = append(repositories, u.tag.RepositoryStr())
-	}
+	repositories := lists.Map(uploads, func(u upload) string { return u.tag.RepositoryStr() })
 	slices.Sort(repositories)
 	return fmt.Errorf("%w\nThe registry does not create repositories on push. Create these first (on Amazon ECR, with "+
 		"\"aws ecr create-repository --repository-name NAME\" or a repository creation template):\n  %s",

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Retention is the number of hours, days and weeks for which the newest backup is kept. Only periods that have a backup
@@ -41,13 +43,7 @@ func (r Retention) Expired(all []Info) []Info {
 	of(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, each)
 	of(1, any, each)
 	of(1, Info.Good, each)
-	var expired []Info
-	for _, i := range all {
-		if !keep[i.Name] {
-			expired = append(expired, i)
-		}
-	}
-	return expired
+	return lists.Filter(all, func(i Info) bool { return !keep[i.Name] })
 }
 
 // prunable returns the backups to delete from one store. Metadata that an attacker could have written must never cause

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
@@ -137,10 +138,7 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list 
 			continue
 		}
 		delete(groups, h)
-		var urls []string
-		for _, m := range side {
-			urls = append(urls, m.URL)
-		}
+		urls := lists.Map(side, func(m etcd.Progress) string { return m.URL })
 		sides = append(sides, strings.Join(urls, ", "))
 		if len(side) >= quorum.Majority(len(members)) {
 			list = side

@@ -8,6 +8,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Members returns the current member list with a linearizable read. It fails on a learner and on a member without
@@ -26,11 +28,7 @@ func list(ctx context.Context, c *grpc.ClientConn, linearizable bool) ([]Member,
 	if err != nil {
 		return nil, err
 	}
-	var members []Member
-	for _, m := range l.Members {
-		members = append(members, memberOf(m))
-	}
-	return members, nil
+	return lists.Map(l.Members, memberOf), nil
 }
 
 func memberOf(m *pb.Member) Member {

@@ -3,6 +3,8 @@ package facts
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // SysctlFilePath is the file in which Kubewright sets kernel parameters at boot.
@@ -31,10 +33,7 @@ type IPv6Sources struct {
 
 // InterfaceWith returns the interface that has an address, or the zero value if there is none.
 func (h Host) InterfaceWith(a netip.Addr) Interface {
-	for _, i := range h.Interfaces {
-		if slices.ContainsFunc(i.Addresses, func(p netip.Prefix) bool { return p.Addr() == a.Unmap() }) {
-			return i
-		}
-	}
-	return Interface{}
+	return lists.First(h.Interfaces, func(i Interface) bool {
+		return slices.ContainsFunc(i.Addresses, func(p netip.Prefix) bool { return p.Addr() == a.Unmap() })
+	})
 }

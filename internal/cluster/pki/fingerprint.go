@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // fingerprintLength is the number of fingerprint bytes shown to users, which is enough to distinguish a few CAs.
@@ -23,10 +25,7 @@ func Fingerprint(certificate []byte) string {
 		return "unreadable"
 	}
 	sum := sha256.Sum256(all[0].Raw)
-	var parts []string
-	for _, b := range sum[:fingerprintLength] {
-		parts = append(parts, fmt.Sprintf("%02X", b))
-	}
+	parts := lists.Map(sum[:fingerprintLength], func(b byte) string { return fmt.Sprintf("%02X", b) })
 	return strings.Join(parts, ":")
 }
 

@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // NewRequest returns a certificate signing request (PKCS #10, PEM) with an empty subject. It carries only the public
@@ -114,9 +116,7 @@ func (r Request) dnsNames() []string {
 func (r Request) addresses() []netip.Addr {
 	var list []netip.Addr
 	for _, a := range r.Addresses {
-		if a = a.Unmap().WithZone(""); !slices.Contains(list, a) {
-			list = append(list, a)
-		}
+		list = lists.AppendNew(list, a.Unmap().WithZone(""))
 	}
 	return list
 }

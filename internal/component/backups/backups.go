@@ -15,6 +15,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -194,12 +195,7 @@ func testPrograms() []string { return []string{"etcd", "etcdutl"} }
 // missingProgram returns the first binary for testing backups that the bundle lacks, or "". Bundles that predate the
 // backup feature lack them.
 func missingProgram(b *bundle.Set) string {
-	for _, name := range testPrograms() {
-		if !b.HasProgram(name) {
-			return name
-		}
-	}
-	return ""
+	return lists.First(testPrograms(), func(name string) bool { return !b.HasProgram(name) })
 }
 
 // programs returns the binaries needed to test backups.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
@@ -51,19 +52,12 @@ func apiServerSANs(c *cluster.Cluster, h v1alpha1.Host) (dns []string, addresses
 	for _, name := range slices.Concat(h.InternalAddresses, c.EndpointNames(), []string{h.Address},
 		c.Cluster.APIServer.ExtraSANs) {
 		if a, err := netip.ParseAddr(name); err != nil {
-			dns = appendNew(dns, name)
+			dns = lists.AppendNew(dns, name)
 		} else {
-			addresses = appendNew(addresses, a)
+			addresses = lists.AppendNew(addresses, a)
 		}
 	}
 	return dns, addresses
-}
-
-func appendNew[T comparable](list []T, one T) []T {
-	if slices.Contains(list, one) {
-		return list
-	}
-	return append(list, one)
 }
 
 // kubeconfigs returns the same kubeconfigs as kubeadm (getKubeConfigSpecsBase in cmd/kubeadm/app/phases/kubeconfig).

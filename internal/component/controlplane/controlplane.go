@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -102,10 +103,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 // leaves the API server untouched if none comes up.
 func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 	e := in.Cluster.EventsEtcd()
-	var list []plan.Goal
-	for _, m := range e.Hosts {
-		list = append(list, component.MemberVotes(e, m.Name))
-	}
+	list := lists.Map(e.Hosts, func(m v1alpha1.Host) plan.Goal { return component.MemberVotes(e, m.Name) })
 	answers := func(m v1alpha1.Host) bool { return in.Hosts[m.Name].Kubernetes.Events.ID != "" }
 	switch {
 	case !component.SeparatesEvents(in.Hosts[h.Name]):

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -35,11 +36,7 @@ func ExternalComponent(observed External) component.Component {
 
 // withholds keeps an unreachable member from lowering the quorum that other steps wait for.
 func withholds(in component.Context, h v1alpha1.Host) []plan.Goal {
-	var goals []plan.Goal
-	for _, e := range clustersOn(in.Cluster, h) {
-		goals = append(goals, component.Quorum(e))
-	}
-	return goals
+	return lists.Map(clustersOn(in.Cluster, h), func(e cluster.EtcdCluster) plan.Goal { return component.Quorum(e) })
 }
 
 // ports returns the ports of the members that h should run and of those it currently runs. The current ports must stay
@@ -83,10 +80,7 @@ func firstPort(urls string) int {
 }
 
 func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
-	var list []resource.Report
-	for _, e := range clustersOn(c, h) {
-		list = append(list, Report(e, h))
-	}
+	list := lists.Map(clustersOn(c, h), func(e cluster.EtcdCluster) resource.Report { return Report(e, h) })
 	if c.Etcd.External.Wanted() && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		list = append(list, ExternalReport(c))
 	}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -301,10 +302,7 @@ func (p *externalProblems) checkConnectivity() {
 // using.
 func (p *externalProblems) checkClusterID() {
 	if apart := etcd.DistinctClusters(p.servers()); len(apart) > 0 {
-		var sides []string
-		for _, urls := range apart {
-			sides = append(sides, strings.Join(urls, ", "))
-		}
+		sides := lists.Map(apart, func(urls []string) string { return strings.Join(urls, ", ") })
 		remedy := "List only members of one etcd cluster"
 		if p.bootstrapped() {
 			remedy = "List only members of the etcd cluster that holds this cluster's data; API servers " +

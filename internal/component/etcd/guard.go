@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -246,12 +247,9 @@ func recoverFlag(e cluster.EtcdCluster) string {
 // removedHostWithQuorum returns a host that was removed from the cluster file and runs a member with quorum, or "" if
 // there is none.
 func (g guard) removedHostWithQuorum() string {
-	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
-		if g.cluster.Host(name) == nil && g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name).Quorum {
-			return name
-		}
-	}
-	return ""
+	return lists.First(slices.Sorted(maps.Keys(g.hosts)), func(name string) bool {
+		return g.cluster.Host(name) == nil && g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name).Quorum
+	})
 }
 
 // checkAllReachable blocks the bootstrap of a new cluster unless the hosts of all members are reachable.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -139,12 +140,7 @@ func (m *membership) listedMember(h v1alpha1.Host) (facts.EtcdMember, bool) {
 			return is, true
 		}
 	}
-	for _, is := range m.listed {
-		if is.Name == h.Name {
-			return is, true
-		}
-	}
-	return facts.EtcdMember{}, false
+	return lists.Find(m.listed, func(is facts.EtcdMember) bool { return is.Name == h.Name })
 }
 
 // isHealthy reports whether a listed member responds and has quorum, according to its host's facts.

@@ -10,6 +10,7 @@ import (
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -132,10 +133,7 @@ const features = "InitialCorruptCheck=true"
 
 // initialCluster returns the --initial-cluster value that lists all members and their peer URLs.
 func initialCluster(e cluster.EtcdCluster) string {
-	var members []string
-	for _, h := range e.Hosts {
-		members = append(members, h.Name+"="+e.PeerURL(h))
-	}
+	members := lists.Map(e.Hosts, func(h v1alpha1.Host) string { return h.Name + "=" + e.PeerURL(h) })
 	return strings.Join(members, ",")
 }
 

@@ -98,7 +98,7 @@ func memberID(e facts.Etcd) string {
 	return cmp.Or(e.DataMember, e.ID)
 }
 
-func lists(members []facts.EtcdMember, id string) bool {
+func listsMember(members []facts.EtcdMember, id string) bool {
 	return slices.ContainsFunc(members, func(m facts.EtcdMember) bool { return m.ID == id })
 }
 
@@ -121,7 +121,7 @@ func (m *membership) evidence(h v1alpha1.Host, witness string) string {
 		return "the cluster lists no member for this host"
 	case id == "":
 		return ""
-	case !lists(m.listed, id):
+	case !listsMember(m.listed, id):
 		return "it belongs to member " + id + ", which was removed from the cluster"
 	case !listed || is.ID != id:
 		return "it belongs to member " + id + ", which the cluster lists for another host"
@@ -142,7 +142,7 @@ func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 		return ""
 	}
 	for _, other := range in.Etcd.Hosts {
-		if known := in.etcdOn(other.Name).Members; len(known) > 0 && !lists(known, data.DataMember) {
+		if known := in.etcdOn(other.Name).Members; len(known) > 0 && !listsMember(known, data.DataMember) {
 			return fmt.Sprintf("it belongs to member %s, which %s does not list (unless %[2]s is the one out of date)",
 				data.DataMember, other.Name)
 		}
@@ -170,7 +170,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 			"Bring the other members back first. " + byHand
 	case data.DataMember == "":
 		return "its write-ahead log cannot be read", byHand
-	case data.DataMember != is.ID && lists(m.listed, data.DataMember):
+	case data.DataMember != is.ID && listsMember(m.listed, data.DataMember):
 		return "that member ID is still in use", "Check the hosts' addresses in the cluster file. " + byHand
 	case f.Identity.Cluster == "" && !f.Kubernetes.FormedOf(m.Etcd.Name):
 		return "the host has not joined this cluster, and another program may use the data", byHand
@@ -189,7 +189,7 @@ func (m *membership) quorumHosts(witness string) []v1alpha1.Host {
 	quorum := m.etcdOn(witness)
 	return slices.DeleteFunc(slices.Clone(m.Etcd.Hosts), func(h v1alpha1.Host) bool {
 		e := m.etcdOn(h.Name)
-		return !e.Quorum || !lists(quorum.Members, e.ID) || differentClusters(e, quorum)
+		return !e.Quorum || !listsMember(quorum.Members, e.ID) || differentClusters(e, quorum)
 	})
 }
 
@@ -204,7 +204,7 @@ func splitBrain(in MembershipInput) []plan.Finding {
 	for _, a := range sides {
 		for _, b := range sides {
 			x, y := in.etcdOn(a.Name), in.etcdOn(b.Name)
-			if !x.Quorum || !y.Quorum || len(x.Members) == 0 || lists(x.Members, y.ID) && !differentClusters(x, y) {
+			if !x.Quorum || !y.Quorum || len(x.Members) == 0 || listsMember(x.Members, y.ID) && !differentClusters(x, y) {
 				continue
 			}
 			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,

@@ -2,10 +2,12 @@ package kubeproxy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
@@ -46,12 +48,7 @@ func bindAddress(c *cluster.Cluster) string {
 // anySharedKernel reports whether any reachable node is a container. Unreachable nodes are ignored, because a cluster
 // that has containers as nodes usually has several, so another one answers.
 func anySharedKernel(in component.Context) bool {
-	for _, h := range in.Cluster.Nodes() {
-		if in.Hosts[h.Name].Container {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return in.Hosts[h.Name].Container })
 }
 
 // kubeconfig returns kube-proxy's kubeconfig, which uses the cluster endpoint and the Pod's service account token.

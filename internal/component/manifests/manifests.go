@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/application"
@@ -49,11 +51,7 @@ func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
 }
 
 func names(c *cluster.Cluster) []string {
-	var list []string
-	for _, m := range c.Manifests {
-		list = append(list, m.Name)
-	}
-	return list
+	return lists.Map(c.Manifests, func(m v1alpha1.Manifest) string { return m.Name })
 }
 
 // Steps returns a step for each entry, followed by the step for removed entries. An entry that could not be read gets

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -153,10 +154,7 @@ func groupOverlaps(list []plan.Finding) []plan.Finding {
 	if len(list) <= maxOverlapHosts {
 		return list
 	}
-	var others []string
-	for _, f := range list[1:] {
-		others = append(others, f.Host)
-	}
+	others := lists.Map(list[1:], func(f plan.Finding) string { return f.Host })
 	list[0].Message += fmt.Sprintf("; it also overlaps the networks of %d other hosts (%s)", len(others),
 		words.List(others, maxOverlapHosts))
 	return list[:1]

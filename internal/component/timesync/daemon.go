@@ -4,6 +4,7 @@ import (
 	"path"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -46,10 +47,7 @@ var otherDaemons = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.se
 
 // resources returns the resources that run chrony with the given configuration.
 func (d daemon) resources(configuration string) []resource.Resource {
-	var list []resource.Resource
-	for _, unit := range otherDaemons {
-		list = append(list, systemd.Unit{Name: unit})
-	}
+	list := lists.Map(otherDaemons, func(unit string) resource.Resource { return systemd.Unit{Name: unit} })
 	config := files.NewFile(d.config, configuration)
 	unit := systemd.Unit{Name: d.unit, Active: true, Enabled: true, RestartOn: []resource.ID{config.ID()}}
 	if d.image != nil {

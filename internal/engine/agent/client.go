@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -376,49 +378,25 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 // Observe returns how the host differs from the desired state in steps. The steps must be complete, because every other
 // resource that Kubewright installed is reported as orphaned.
 func (c *Client) Observe(ctx context.Context, steps []plan.Step) (resource.Observation, error) {
-	var request protocol.ObserveRequest
-	for _, s := range steps {
-		spec, err := encodeStep(s)
-		if err != nil {
-			return resource.Observation{}, err
-		}
-		request.Steps = append(request.Steps, spec)
+	encoded, err := lists.TryMap(steps, encodeStep)
+	if err != nil {
+		return resource.Observation{}, err
 	}
 	var r protocol.ObserveReply
-	err := c.call(ctx, "Observe", &request, &r)
+	err = c.call(ctx, "Observe", &protocol.ObserveRequest{Steps: encoded}, &r)
 	return r.Observation, err
 }
 
 func encodeStep(s plan.Step) (protocol.StepSpec, error) {
-	spec := protocol.StepSpec{Name: s.Name}
-	for _, r := range s.Resources {
-		e, err := resource.Encode(r)
-		if err != nil {
-			return spec, err
-		}
-		spec.Resources = append(spec.Resources, e)
-	}
-	var err error
-	spec.Ensures, err = encodeProbes(s.Ensures)
-	return spec, err
-}
-
-func encodeProbes(probes []resource.Probe) ([]resource.Encoded, error) {
-	var encoded []resource.Encoded
-	for _, p := range probes {
-		e, err := resource.EncodeProbe(p)
-		if err != nil {
-			return nil, err
-		}
-		encoded = append(encoded, e)
-	}
-	return encoded, nil
+	resources, err := lists.TryMap(s.Resources, resource.Encode)
+	probes, probesErr := lists.TryMap(s.Ensures, resource.EncodeProbe)
+	return protocol.StepSpec{Name: s.Name, Resources: resources, Ensures: probes}, cmp.Or(err, probesErr)
 }
 
 // Check runs probes, and returns the reason for each failing one by resource.ID.String. It also returns an error if a
 // probe failed in a way that waiting cannot fix.
 func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.Set, error) {
-	encoded, err := encodeProbes(probes)
+	encoded, err := lists.TryMap(probes, resource.EncodeProbe)
 	if err != nil {
 		return nil, err
 	}
@@ -434,16 +412,12 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 
 // Look collects the given reports. It changes nothing.
 func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.Found, error) {
-	var request protocol.LookRequest
-	for _, r := range reports {
-		e, err := resource.EncodeReport(r)
-		if err != nil {
-			return resource.Found{}, err
-		}
-		request.Reports = append(request.Reports, e)
+	encoded, err := lists.TryMap(reports, resource.EncodeReport)
+	if err != nil {
+		return resource.Found{}, err
 	}
 	var r protocol.LookReply
-	err := c.call(ctx, "Look", &request, &r)
+	err = c.call(ctx, "Look", &protocol.LookRequest{Reports: encoded}, &r)
 	return r.Found, err
 }
 

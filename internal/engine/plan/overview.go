@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -211,10 +212,7 @@ func dangers(p *Plan, maxDeleted int) []*danger {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		var deleted []string
-		for _, t := range s.deletions() {
-			deleted = append(deleted, t.object)
-		}
+		deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
 		if len(deleted) > 0 {
 			add(red, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
 		}

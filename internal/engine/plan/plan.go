@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -244,18 +245,10 @@ func compare(s Step, all resource.Observation) StepChange {
 // of a unit. These are resources that change in this plan, and resources that changed earlier without t being applied,
 // even if they are no longer wanted.
 func triggers(t resource.Triggered, changed map[resource.ID]bool, pending []resource.ID) []resource.ID {
-	var by []resource.ID
-	for _, id := range t.TriggeredBy() {
-		if changed[id] || slices.Contains(pending, id) {
-			by = append(by, id)
-		}
-	}
-	for _, id := range pending {
-		if !slices.Contains(by, id) {
-			by = append(by, id)
-		}
-	}
-	return by
+	by := lists.Filter(t.TriggeredBy(), func(id resource.ID) bool {
+		return changed[id] || slices.Contains(pending, id)
+	})
+	return lists.AppendNew(by, pending...)
 }
 
 // Counts holds the totals of a plan. Unless noted, they count resources.

@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -259,10 +260,7 @@ func (l *List) IDs() ([]resource.ID, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err := l.load()
-	var ids []resource.ID
-	for _, e := range l.entries {
-		ids = append(ids, e.ID)
-	}
+	ids := lists.Map(l.entries, func(e Entry) resource.ID { return e.ID })
 	return ids, err
 }
 
@@ -406,15 +404,7 @@ func (l *List) Resources() ([]resource.Resource, error) {
 	if err := l.load(); err != nil {
 		return nil, err
 	}
-	var all []resource.Resource
-	for _, e := range l.entries {
-		r, err := kinds.Decode(e.Resource)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, r)
-	}
-	return all, nil
+	return lists.TryMap(l.entries, func(e Entry) (resource.Resource, error) { return kinds.Decode(e.Resource) })
 }
 
 // Unmark clears the pending restart of a resource.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
@@ -58,12 +59,9 @@ func readSettings(env *resource.Env) (s Settings, err error) {
 }
 
 func decodeAll[T any](list []resource.Encoded, decode func(resource.Encoded) (T, error)) ([]T, error) {
-	all := make([]T, len(list))
-	for i, e := range list {
-		var err error
-		if all[i], err = decode(e); err != nil {
-			return nil, fmt.Errorf("reading %s: %w", SettingsPath, err)
-		}
+	all, err := lists.TryMap(list, decode)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", SettingsPath, err)
 	}
 	return all, nil
 }

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -100,29 +102,9 @@ type step struct {
 }
 
 func decodeStep(spec protocol.StepSpec) (step, error) {
-	var s step
-	for _, e := range spec.Resources {
-		r, err := kinds.Decode(e)
-		if err != nil {
-			return s, err
-		}
-		s.resources = append(s.resources, r)
-	}
-	var err error
-	s.ensures, err = decodeProbes(spec.Ensures)
-	return s, err
-}
-
-func decodeProbes(all []resource.Encoded) ([]resource.Probe, error) {
-	var probes []resource.Probe
-	for _, e := range all {
-		p, err := kinds.DecodeProbe(e)
-		if err != nil {
-			return nil, err
-		}
-		probes = append(probes, p)
-	}
-	return probes, nil
+	resources, err := lists.TryMap(spec.Resources, kinds.Decode)
+	probes, probesErr := lists.TryMap(spec.Ensures, kinds.DecodeProbe)
+	return step{resources: resources, ensures: probes}, cmp.Or(err, probesErr)
 }
 
 type unhealthy struct {
@@ -157,7 +139,7 @@ func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[
 }
 
 func (a *server) Check(ctx context.Context, r *protocol.CheckRequest) (*protocol.CheckReply, error) {
-	probes, err := decodeProbes(r.Probes)
+	probes, err := lists.TryMap(r.Probes, kinds.DecodeProbe)
 	if err != nil {
 		return nil, explainError(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -208,12 +209,7 @@ func copySysctls(from, to, top string) error {
 }
 
 func startsWithAny(name string, beginnings []string) bool {
-	for _, b := range beginnings {
-		if strings.HasPrefix(name, b) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(name, b) })
 }
 
 // hideHostKernel masks /proc/swaps, which shows the container host's swap, and /proc/sysrq-trigger, which could reboot

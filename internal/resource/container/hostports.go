@@ -11,6 +11,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -135,10 +136,7 @@ func (HostPorts) ID() resource.ID { return resource.ID{Kind: "host-ports", Name:
 // Observe lists the Pods without rules in the value "pods". It never fails, so that a broken runtime does not block its
 // own repair.
 func (HostPorts) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	var pods []string
-	for _, a := range withoutRules(ctx, env) {
-		pods = append(pods, a.pod)
-	}
+	pods := lists.Map(withoutRules(ctx, env), func(a attachment) string { return a.pod })
 	if len(pods) == 0 {
 		return resource.Observed{State: resource.Present}, nil
 	}

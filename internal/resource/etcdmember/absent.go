@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -134,12 +135,7 @@ type healthyMember struct {
 func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaves etcd.Member) (
 	[]healthyMember, error,
 ) {
-	var left []etcd.Member
-	for _, m := range a.members {
-		if m.ID != leaves.ID && !m.Learner {
-			left = append(left, m)
-		}
-	}
+	left := lists.Filter(a.members, func(m etcd.Member) bool { return m.ID != leaves.ID && !m.Learner })
 	found, unhealthy := make([]healthyMember, len(left)), make([]string, len(left))
 	var asking errgroup.Group
 	for i, m := range left {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -104,11 +105,7 @@ func etcdName(client, name string) string {
 
 // id returns the member with the given ID.
 func (a membership) id(id string) (etcd.Member, bool) {
-	i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID == id })
-	if i < 0 {
-		return etcd.Member{}, false
-	}
-	return a.members[i], true
+	return lists.Find(a.members, func(m etcd.Member) bool { return m.ID == id })
 }
 
 // find returns the member with the peer URL, or else the member with the name, whose address has then changed. It

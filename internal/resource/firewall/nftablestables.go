@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -71,10 +72,7 @@ func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (condition
 	if err != nil {
 		return condition.Condition{}, err
 	}
-	var gone []string
-	for _, c := range t.Diff(o) {
-		gone = append(gone, c.What)
-	}
+	gone := lists.Map(t.Diff(o), func(c resource.Change) string { return c.What })
 	if len(gone) == 0 {
 		return condition.Condition{}, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -79,10 +80,7 @@ const (
 func (r rule) key() string { return r.kind + " " + r.what }
 
 func (f Ports) rules() []rule {
-	var rules []rule
-	for _, p := range f.Ports {
-		rules = append(rules, rule{"port", p})
-	}
+	rules := lists.Map(f.Ports, func(p string) rule { return rule{"port", p} })
 	for _, p := range f.Protocols {
 		rules = append(rules, rule{"protocol", p})
 	}

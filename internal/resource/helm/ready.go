@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -70,11 +71,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 }
 
 func refsOf(objects []object) []kube.Ref {
-	var refs []kube.Ref
-	for _, o := range objects {
-		refs = append(refs, o.ref())
-	}
-	return refs
+	return lists.Map(objects, object.ref)
 }
 
 // Ready checks that a release is deployed and that its workloads are rolled out.

@@ -13,6 +13,8 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Mounts returns the mount points of this machine.
@@ -21,11 +23,7 @@ func (Local) Mounts() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing mounts: %w", err)
 	}
-	var paths []string
-	for _, m := range mounts {
-		paths = append(paths, m.Mountpoint)
-	}
-	return paths, nil
+	return lists.Map(mounts, func(m *mountinfo.Info) string { return m.Mountpoint }), nil
 }
 
 // Unmount unmounts lazily (MNT_DETACH), without waiting for processes that use the mount.
@@ -43,11 +41,7 @@ func (Local) Links() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, l := range links {
-		names = append(names, l.Attrs().Name)
-	}
-	return names, nil
+	return lists.Map(links, func(l netlink.Link) string { return l.Attrs().Name }), nil
 }
 
 // RemoveLink deletes a network interface. It fails for physical interfaces.

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -138,11 +139,7 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 		return []resource.Change{{What: resource.WhatPresent, Old: "being deleted", New: "present",
 			Why: o.Value(delayValue)}}
 	}
-	var changes []resource.Change
-	for _, f := range resource.DetailsOf[[]fieldDiff](o) {
-		changes = append(changes, f.change())
-	}
-	return changes
+	return lists.Map(resource.DetailsOf[[]fieldDiff](o), fieldDiff.change)
 }
 
 // Apply applies the object. If the object is being deleted, it returns a transient error until the deletion is

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -151,10 +152,7 @@ func HasTaint(node *corev1.Node, key string) bool {
 func (n Node) labelNames() []string { return slices.Sorted(maps.Keys(n.Labels)) }
 
 func (n Node) taintNames() []string {
-	var names []string
-	for _, t := range n.Taints {
-		names = append(names, t.name())
-	}
+	names := lists.Map(n.Taints, Taint.name)
 	slices.Sort(names)
 	return names
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Prerequisites are the components that the user must install in a new cluster before its nodes accept ordinary Pods.
@@ -34,9 +36,6 @@ func (p Prerequisites) HoldBack(nodes []*corev1.Node, pods []*corev1.Pod) bool {
 	if !p.Any() || slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" }) {
 		return false
 	}
-	var found []NodeFound
-	for _, n := range nodes {
-		found = append(found, nodeFound(n))
-	}
+	found := lists.Map(nodes, nodeFound)
 	return p.Missing(found).Any()
 }

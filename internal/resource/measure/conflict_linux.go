@@ -13,6 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Conflicts sends ARP probes (RFC 5227) or neighbor solicitations for addresses that this machine has or will have, and
@@ -53,11 +55,7 @@ func localMACs() []net.HardwareAddr {
 	if err != nil {
 		return nil // the probe will fail for the same reason
 	}
-	var cards []net.HardwareAddr
-	for _, l := range links {
-		cards = append(cards, l.Attrs().HardwareAddr)
-	}
-	return cards
+	return lists.Map(links, func(l netlink.Link) net.HardwareAddr { return l.Attrs().HardwareAddr })
 }
 
 // findARPLink returns the interface that has the address or, failing that, whose subnet contains it. It considers only

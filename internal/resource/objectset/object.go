@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 )
@@ -160,9 +161,5 @@ func kindByKind(refs []kube.Ref, do func(i int) error) error {
 }
 
 func refsOf(objects []Object) []kube.Ref {
-	refs := make([]kube.Ref, len(objects))
-	for i, o := range objects {
-		refs[i] = o.Ref
-	}
-	return refs
+	return lists.Map(objects, func(o Object) kube.Ref { return o.Ref })
 }

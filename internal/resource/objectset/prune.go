@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -54,11 +55,7 @@ type ownedRecord struct {
 }
 
 func refsOfLeftovers(objects []leftover) []kube.Ref {
-	refs := make([]kube.Ref, len(objects))
-	for i, o := range objects {
-		refs[i] = o.Member.Ref
-	}
-	return refs
+	return lists.Map(objects, func(o leftover) kube.Ref { return o.Member.Ref })
 }
 
 // observe decides the fate of each recorded object, and finds the volume claims that the deletions affect.

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -73,11 +74,7 @@ func (r record) fits() bool {
 }
 
 func (r record) refs() []kube.Ref {
-	refs := make([]kube.Ref, len(r.Members))
-	for i, m := range r.Members {
-		refs[i] = m.Ref
-	}
-	return refs
+	return lists.Map(r.Members, func(m member) kube.Ref { return m.Ref })
 }
 
 // lookUp returns a member for each object, with its UID if the record has one.

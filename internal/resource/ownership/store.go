@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -53,12 +54,9 @@ func labelValue(name string) string {
 
 // IsReserved reports whether an object has a name that is reserved for records.
 func IsReserved(r kube.Ref) bool {
-	for _, s := range []Store{Components, Manifests, Releases} {
-		if r == s.Ref(strings.TrimPrefix(r.Name, s.prefix())) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]Store{Components, Manifests, Releases}, func(s Store) bool {
+		return r == s.Ref(strings.TrimPrefix(r.Name, s.prefix()))
+	})
 }
 
 // Read returns the text of a record, and reports whether the record exists.

@@ -13,6 +13,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -143,10 +144,7 @@ func (f LeaseFaults) LostPods() string { return podsOf(f.Lost) }
 func (f LeaseFaults) DescribeDetached() string { return podsOf(f.Detached) }
 
 func podsOf(addresses []PodAddress) string {
-	var names []string
-	for _, a := range addresses {
-		names = append(names, a.Pod)
-	}
+	names := lists.Map(addresses, func(a PodAddress) string { return a.Pod })
 	slices.Sort(names)
 	return words.Join(slices.Compact(names), kubeapi.MaxNames)
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -52,10 +53,7 @@ func (p Restart) Trigger(o resource.Observed, by []resource.ID) resource.Change 
 	if o.State == resource.Absent {
 		return resource.Change{}
 	}
-	var names []string
-	for _, id := range by {
-		names = append(names, id.Name)
-	}
+	names := lists.Map(by, func(id resource.ID) string { return id.Name })
 	return resource.Change{What: resource.WhatRestart,
 		Why:      "it reads " + strings.Join(names, ", ") + " only at startup",
 		Disturbs: true}

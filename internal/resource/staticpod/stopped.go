@@ -11,6 +11,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -73,13 +74,9 @@ func (p Stopped) ready(ctx context.Context, env *resource.Env, name string) ([]*
 	if err != nil {
 		return nil, err
 	}
-	var ready []*cri.PodSandbox
-	for _, s := range pods {
-		if s.GetState() == cri.PodSandboxState_SANDBOX_READY {
-			ready = append(ready, s)
-		}
-	}
-	return ready, nil
+	return lists.Filter(pods, func(s *cri.PodSandbox) bool {
+		return s.GetState() == cri.PodSandboxState_SANDBOX_READY
+	}), nil
 }
 
 // Diff lists the Pods to stop or remove.
@@ -141,10 +138,7 @@ func (p Stopped) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 
 // joinPodNames returns the Pods' full names, including the node suffix, separated by commas.
 func joinPodNames(pods []*cri.PodSandbox) string {
-	var names []string
-	for _, s := range pods {
-		names = append(names, s.GetMetadata().GetName())
-	}
+	names := lists.Map(pods, func(s *cri.PodSandbox) string { return s.GetMetadata().GetName() })
 	return strings.Join(names, ", ")
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -81,10 +82,7 @@ func blame(files []foreignFile, log []string) (c condition.Condition, certain bo
 			}
 		}
 	}
-	var paths []string
-	for _, f := range files {
-		paths = append(paths, f.path)
-	}
+	paths := lists.Map(files, func(f foreignFile) string { return f.path })
 	if len(paths) > 0 {
 		c.Message = "it also reads settings from " + words.Join(paths, 5)
 	}

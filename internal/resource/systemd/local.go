@@ -13,6 +13,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -155,10 +156,7 @@ func (l *Local) Loaded(ctx context.Context, patterns ...string) ([]string, error
 	if err != nil {
 		return nil, fmt.Errorf("listing systemd units: %w", err)
 	}
-	var names []string
-	for _, u := range found {
-		names = append(names, u.Name)
-	}
+	names := lists.Map(found, func(u dbus.UnitStatus) string { return u.Name })
 	slices.Sort(names)
 	return names, nil
 }
@@ -177,11 +175,9 @@ func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitStat
 	if len(found) != len(names) {
 		return nil, fmt.Errorf("requested %d units from systemd, but got %d", len(names), len(found))
 	}
-	var units []resource.UnitState
-	for _, u := range found {
-		units = append(units, resource.UnitState{Name: u.Name, Load: u.LoadState, Active: u.ActiveState})
-	}
-	return units, nil
+	return lists.Map(found, func(u dbus.UnitStatus) resource.UnitState {
+		return resource.UnitState{Name: u.Name, Load: u.LoadState, Active: u.ActiveState}
+	}), nil
 }
 
 // About returns properties of the systemd manager. Their names are documented in org.freedesktop.systemd1(5).

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -151,10 +152,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	if !u.needsRestart(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
-	var pods []string
-	for _, p := range u.EndFirst {
-		pods = append(pods, p.Name)
-	}
+	pods := lists.Map(u.EndFirst, func(p resource.StaticPod) string { return p.Name })
 	if u.Pauses != "" {
 		pods = append(pods, u.Pauses)
 	}

@@ -15,8 +15,10 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -170,10 +172,7 @@ func skipped(t *run.Timeline) []string {
 		if len(all) == maxFailures {
 			return append(all, "and on other hosts")
 		}
-		var steps []string
-		for _, s := range h.Skipped {
-			steps = append(steps, stepname.Display(s.Step))
-		}
+		steps := lists.Map(h.Skipped, func(s event.Event) string { return stepname.Display(s.Step) })
 		line := h.Name + ": " + words.Join(steps, maxNames)
 		if why := h.Skipped[0].Message; why != "" {
 			line += " (" + why + ")"
@@ -243,12 +242,7 @@ func waited(s *run.Span) time.Duration {
 
 // parts returns the resources that took the most time in a step, and the step's longest wait.
 func parts(s *run.Span) []run.Spent {
-	var all []run.Spent
-	for _, r := range s.Resources {
-		if r.Elapsed >= leastPart {
-			all = append(all, r)
-		}
-	}
+	all := lists.Filter(s.Resources, func(r run.Spent) bool { return r.Elapsed >= leastPart })
 	longest := run.Spent{Elapsed: leastWait}
 	for _, w := range s.Waits {
 		if w.Elapsed >= longest.Elapsed {

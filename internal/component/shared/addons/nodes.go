@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
@@ -43,9 +44,7 @@ func Tolerations(c *cluster.Cluster) []corev1.Toleration {
 		for _, t := range blockingTaints(h) {
 			toleration := corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOpExists,
 				Effect: corev1.TaintEffect(t.Effect)}
-			if !slices.Contains(list, toleration) {
-				list = append(list, toleration)
-			}
+			list = lists.AppendNew(list, toleration)
 		}
 	}
 	return list

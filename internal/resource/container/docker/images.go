@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
@@ -77,10 +78,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return o, err
 	}
-	var names []string
-	for _, want := range i.Images {
-		names = append(names, want.Name)
-	}
+	names := lists.Map(i.Images, func(want containerd.Image) string { return want.Name })
 	ids, err := i.ids(ctx, env, names)
 	stopped := errors.Is(err, errStopped)
 	if err != nil && !stopped {

@@ -1,0 +1,59 @@
+// Package lists has the operations on slices that the standard library lacks. Only AppendNew may modify its argument.
+// An empty result is nil, which JSON encodes as null.
+package lists
+
+import "slices"
+
+// Map returns the result of convert for each item.
+func Map[T, R any](items []T, convert func(T) R) (results []R) {
+	for _, item := range items {
+		results = append(results, convert(item))
+	}
+	return results
+}
+
+// TryMap is like Map, but stops at the first error, and then returns no results.
+func TryMap[T, R any](items []T, convert func(T) (R, error)) (results []R, _ error) {
+	for _, item := range items {
+		result, err := convert(item)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+// Filter returns the items that match, in their order.
+func Filter[T any](items []T, matches func(T) bool) (kept []T) {
+	for _, item := range items {
+		if matches(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
+
+// Find returns the first item that matches.
+func Find[T any](items []T, matches func(T) bool) (item T, found bool) {
+	if i := slices.IndexFunc(items, matches); i >= 0 {
+		return items[i], true
+	}
+	return item, false
+}
+
+// First returns the first item that matches, or the zero value.
+func First[T any](items []T, matches func(T) bool) T {
+	item, _ := Find(items, matches)
+	return item
+}
+
+// AppendNew appends the items that the list does not contain yet.
+func AppendNew[T comparable](list []T, items ...T) []T {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}
