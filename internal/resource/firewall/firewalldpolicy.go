@@ -95,7 +95,9 @@ func (FirewalldPolicy) Observe(ctx context.Context, env *resource.Env) (resource
 	case err != nil:
 		return resource.Observed{}, fmt.Errorf("running %s: %w", firewallCmd, err)
 	case out.Code == firewalldNoPolicy:
-		return resource.Observed{State: resource.Absent, Values: map[string]string{policyLoaded: "no"}}, nil
+		absent.Values = map[string]string{policyLoaded: "no"}
+		absent.Warning, absent.Remedy = reloadWarning(ctx, env)
+		return absent, nil
 	case out.Code != 0:
 		return resource.Observed{}, fmt.Errorf("querying firewalld for the policy %s: %s", podPolicy, out.Last())
 	}

@@ -1,0 +1,46 @@
+package firewall
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// reloadWarning names the rules in firewalld's zones that a reload would discard, if there are any. It ignores errors,
+// because the plan warns about every reload in general terms.
+func reloadWarning(ctx context.Context, env *resource.Env) (warning, remedy string) {
+	now, err := env.Output(ctx, firewallCmd, "--list-all-zones")
+	if err != nil {
+		return "", ""
+	}
+	boot, err := env.Output(ctx, firewallCmd, "--permanent", "--list-all-zones")
+	permanent := zoneRules(boot)
+	lost := slices.DeleteFunc(zoneRules(now), func(rule string) bool { return slices.Contains(permanent, rule) })
+	if err != nil || len(lost) == 0 {
+		return "", ""
+	}
+	return "reloading firewalld discards these runtime-only rules: " + words.Join(lost, 10),
+		`To keep them, first run "firewall-cmd --runtime-to-permanent" on the host`
+}
+
+// zoneRules returns the rules in the output of --list-all-zones that can admit a connection: "ssh in zone public".
+func zoneRules(listing string) (rules []string) {
+	zone := ""
+	for line := range strings.Lines(listing) {
+		switch fields := strings.Fields(line); {
+		case len(fields) == 0:
+		case strings.HasPrefix(line, fields[0]): // not indented
+			zone = " in zone " + fields[0]
+		case fields[0] == "rule":
+			rules = append(rules, strings.Join(fields, " ")+zone)
+		case slices.Contains([]string{"sources:", "services:", "ports:", "protocols:", "source-ports:"}, fields[0]):
+			for _, value := range fields[1:] {
+				rules = append(rules, value+zone)
+			}
+		}
+	}
+	return rules
+}
