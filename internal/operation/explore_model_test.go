@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -103,7 +104,7 @@ type machine struct {
 }
 
 func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
-	w := &clusterModel{t: t, scenario: s, trial: trial{rollout: c.rollout}, start: time.Now(),
+	w := &clusterModel{t: t, scenario: s, trial: trial{rollout: c.rollout, prepares: c.prepares}, start: time.Now(),
 		machines: map[string]*machine{}, members: map[string][]facts.EtcdMember{},
 		worked: map[plan.StepID]bool{}, restarted: map[plan.StepID]bool{}}
 	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).AllFacts() {
@@ -221,6 +222,8 @@ func (w *clusterModel) install(step plan.Step) {
 			outdated = w.rollout || k.Checkpoints != facts.Checkpoints{}
 		case f.Path == agent.InventoryFile:
 			outdated = len(w.input.Leaving) > 0 || len(m.facts.Inventory.Hosts) != len(w.input.Cluster.Hosts)
+		case step.Name == hostprep.Step:
+			outdated = w.prepares
 		case f.Path == container.ConfigPath:
 			outdated = w.rollout
 		}

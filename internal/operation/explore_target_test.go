@@ -31,6 +31,8 @@ type round struct {
 	failed, done, repairs map[plan.StepID]bool
 	// disrupted holds, for each service, the hosts on which a step stopped it while it was ready.
 	disrupted map[string][]string
+	// prepared lists the steps that have started to prepare joined hosts.
+	prepared []plan.StepID
 }
 
 // applies reports whether the round belongs to an apply, which must keep the cluster available.
@@ -253,6 +255,7 @@ func (w *clusterModel) record(v event.Event) {
 	id := plan.StepID{Host: v.Host, Name: v.Step}
 	switch v.Kind {
 	case event.StepStarted:
+		w.checkPreparation(id)
 		w.notePlanned(id) // the planner adds steps of its own
 		if w.started++; !w.healed {
 			w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))

@@ -76,7 +76,9 @@ type trial struct {
 	// If the rollout field is true, the test case also changes the settings of every static Pod, kubelet and container
 	// runtime.
 	rollout bool
-	faults  []injection
+	// If prepares is true, the test case also changes the preparation of every host.
+	prepares bool
+	faults   []injection
 }
 
 func (c trial) String() string {

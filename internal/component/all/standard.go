@@ -103,7 +103,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 		return append(steps, omitted.steps(c)...), problems
 	}
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
-	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
+	c.Keys, c.Moves, c.Cluster = keys.State, keys.Moves, c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false, omitted)
 	authority.MarkWorkloads(c, more)
 	runtime.AwaitCollectedImages(more)

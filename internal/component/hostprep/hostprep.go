@@ -34,7 +34,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !answered {
 			continue
 		}
-		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
+		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+			Disruption: plan.Disruption{Rollout: in.Rollout(h)}}
 		for _, part := range [][]resource.Resource{
 			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),

@@ -36,12 +36,13 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
-			Disruption: plan.Disruption{Group: cluster.GroupOf(h)}}
+			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)}}
 		if in.Cluster.Balancer(h) {
 			s.Resources, s.Ensures = []resource.Resource{files.Directory{Path: "/etc/kubewright"}},
 				[]resource.Probe{systemd.UnitActive{Name: Unit}}
 		}
 		if in.Cluster.HoldsVIP(h) {
+			s.Rollout = "" // VRRP peers must reload together: with different settings, several claim the address
 			s.Resources = append(s.Resources, vipResources(in, h, f)...)
 			s.Ensures = append(s.Ensures, systemd.UnitActive{Name: RulesUnit}, systemd.UnitActive{Name: AddressUnit})
 		}

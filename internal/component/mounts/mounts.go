@@ -25,7 +25,6 @@ func Component() component.Component {
 }
 
 // Steps returns a step for each reachable host with state directories, and a blocking finding for each missing mount.
-// The step belongs to no group, because it restarts nothing.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
@@ -35,7 +34,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		problems = append(problems, findings(h.Name, f.Mounts, blockingHost(dirs))...)
 		if list := append(checks(dirs, f.Mounts), dropIns(dirs, f.Mounts)...); len(list) > 0 {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: list,
-				Order: plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}}})
+				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
+				Order:      plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}}})
 		}
 	}
 	for _, l := range in.Leaving {

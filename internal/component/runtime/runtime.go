@@ -84,7 +84,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, e.findings(in, h)...)
 		}
 		s := plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: Step}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
+			StepID:     plan.StepID{Host: h.Name, Name: Step},
+			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)},
 			Resources: slices.Concat(programs, selinuxLabels(in, h), cniDirectories(), earlierCNI(in, h),
 				e.resources(in, h, pause)),
 			Health: plan.Health{Ensures: e.ensures},

@@ -26,7 +26,7 @@ func rebuildStep(in component.Context, h v1alpha1.Host, s plan.Step, at int) pla
 		Images: containerd.Images{Images: imagesOf(in, h), Socket: containerdSocket, Root: k.RuntimeRoot},
 		Pods:   containerdPods(), LosesImages: !k.Store.OnlyBundle, // storeFinding then requires --force
 	}))
-	s.Restarts = stoppedWithPods(in, h)
+	s.Restarts, s.KillsPods = stoppedWithPods(in, h), true
 	return s
 }
 

@@ -50,10 +50,11 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		}
 		d := daemonOf(in.Context, h, f)
 		s := plan.Step{
-			StepID:    plan.StepID{Host: h.Name, Name: Step},
-			Resources: d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
-			Health:    plan.Health{Ensures: []resource.Probe{d.syncProbe(serves[h.Name])}},
-			Order:     plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
+			StepID:     plan.StepID{Host: h.Name, Name: Step},
+			Disruption: plan.Disruption{Rollout: in.Rollout(h)},
+			Resources:  d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
+			Health:     plan.Health{Ensures: []resource.Probe{d.syncProbe(serves[h.Name])}},
+			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 		if !serves[h.Name] && len(serverSteps) > 0 {
 			s.Requires = []plan.Condition{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}

@@ -30,7 +30,8 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		f := in.Hosts[h.Name]
 		addresses := inUse(f)
 		first := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},
-			Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
+			Disruption: plan.Disruption{Rollout: in.Rollout(h)},
+			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 		// A kubelet that already gives this address to Pods does not wait for the step, so that a failure here cannot
 		// block a repair of the kubelet.
 		if address.IsValid() && !slices.Contains(addresses, address) {
@@ -45,8 +46,9 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		if address.IsValid() {
 			image, _ := hostimage.Unpacked(in.BundleOf(h), "coredns", "coredns")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
-				Order:     plan.Order{Requires: []plan.Condition{plan.After(first.StepID)}},
-				Resources: cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
+				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
+				Order:      plan.Order{Requires: []plan.Condition{plan.After(first.StepID)}},
+				Resources:  cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
 		}
 		for _, note := range notes(address, f) {
 			if !slices.Contains(findings, note) {
