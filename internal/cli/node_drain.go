@@ -26,7 +26,8 @@ func newNodeDrain(deps dependencies, file *string) *cobra.Command {
 DaemonSet Pods, static Pods and completed Pods are not evicted.
 
 Before asking for confirmation, it shows which Pods will be lost because they have no controller, which will lose
-emptyDir data, and which PodDisruptionBudgets currently allow no evictions.
+emptyDir data, and which PodDisruptionBudgets currently allow no evictions. It also names the workloads whose Pods
+no other node can run.
 
 PodDisruptionBudgets are respected: a blocked eviction is retried every few seconds. When --timeout expires, the
 remaining Pods are listed with the reason. Run the command again to continue.
@@ -55,6 +56,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return err
 			}
 			defer w.Close()
+			w.hidesFailures = f.output == "text"
 			nothing := false
 			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 				if nothing = p.Empty(); nothing || f.output == "json" {

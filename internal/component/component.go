@@ -101,6 +101,16 @@ func (c Context) Reachable(hosts []v1alpha1.Host) []v1alpha1.Host {
 	})
 }
 
+// Unreachable returns the names of the hosts in the cluster file that have no facts.
+func (c Context) Unreachable() (names []string) {
+	for _, h := range c.Cluster.Hosts {
+		if _, answered := c.Hosts[h.Name]; !answered {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
 // AllFacts returns the facts of all reachable hosts, including those removed from the cluster file. Callers must not
 // change the result.
 func (c Context) AllFacts() map[string]facts.Host {

@@ -236,6 +236,9 @@ func (a *action) apply(r resource.Resource) error {
 			a.checkOneAtATime(r.Node)
 			node.rebootCordon = !node.cordoned
 		}
+		if r.CordonOnly {
+			return nil
+		}
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}

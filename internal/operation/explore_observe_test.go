@@ -151,6 +151,9 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeMember(r.Client, present(), w.member(etcdOfClient(r.Client), r.Name) >= 0)
 	case drain.Drain:
 		node := w.machines[r.Node]
+		if r.CordonOnly {
+			return w.observeNode(r.API, present().WithDetails(drain.Details{}), !node.cordoned && !node.rebootCordon)
+		}
 		pods := drain.Details{Pods: []drain.PodToEvict{{Name: "default/app"}}}
 		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
 	case kubenode.Node:

@@ -163,7 +163,15 @@ func (a *action) checkReadyToReboot() {
 	c, host := a.input.Cluster, a.step.Host
 	a.checkPrerequisites(a.step, "disrupts the host")
 	a.checkOneAtATime(host)
-	if a.m.registered && transition.PodsCanMove(c, *c.Host(host)) && !a.m.drained {
+	if a.m.registered && !a.m.cordoned && !a.m.rebootCordon {
+		a.violation("%s runs, but the node is not cordoned", a.step)
+	}
+	k := a.gathered[host].Kubernetes
+	drainable := transition.PodsCanMove(c, *c.Host(host)) && k.Kubelet && !k.RuntimeDown
+	announced := slices.ContainsFunc(a.round.Findings, func(f plan.Finding) bool {
+		return f.Host == host && strings.Contains(f.Message, "not drained")
+	})
+	if a.m.registered && !a.m.drained && (drainable || !announced) {
 		a.violation("%s runs, but the node is not drained", a.step)
 	}
 	recorded := 0

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -58,12 +59,15 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	switch {
 	case n.drain:
 		step.Name = "drain " + n.node
-		step.Resources = append(step.Resources, drain.Drain{API: api, Node: n.node, Timeout: n.timeout})
+		step.Resources = append(step.Resources,
+			drain.Drain{API: api, Node: n.node, Timeout: n.timeout, Unreachable: unreachableHosts(v)})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}
 	return engine.Round{Steps: []plan.Step{step}}, nil
 }
+
+func unreachableHosts(v engine.Snapshot) []string { return slices.Sorted(maps.Keys(v.Missing)) }
 
 // readyAPI returns a control plane whose API server is ready, and how it connects to the API.
 func readyAPI(v engine.Snapshot) (string, kubeapi.API, error) {

@@ -92,7 +92,7 @@ func newSingleHost(t *testing.T) *singleHost {
 	}
 	for _, name := range []string{"c1", "w1"} {
 		c.api.Put(`{apiVersion: v1, kind: Node, metadata: {name: ` + name +
-			`}, status: {conditions: [{type: Ready, status: "True"}]}}`)
+			`}, status: {allocatable: {pods: "110"}, conditions: [{type: Ready, status: "True"}]}}`)
 	}
 	var serving sync.WaitGroup
 	c.Session, err = operation.Open(t.Context(), engine.Options{

@@ -147,10 +147,11 @@ func (p rebootPlanner) rank(h v1alpha1.Host) int {
 // steps returns the steps of a host that is still to reboot, in order.
 func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	f, outages := p.Hosts[h.Name], p.outages(h)
-	if p.drains(h) {
+	_, registered := p.nodes[h.Name]
+	if registered {
 		s, api := p.nodeStep(h, "drain")
-		s.Resources = []resource.Resource{
-			drain.Drain{API: api, Node: h.Name, Timeout: p.timeout, Dead: true, Returns: true, Reboot: true}}
+		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.timeout, Returns: true,
+			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot)}}
 		s.Outages = outages // no node is drained for a reboot that would be refused
 		steps = append(steps, s)
 	}
@@ -167,7 +168,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		Action: plan.Reboot{Booted: booted, Timeout: p.timeout}}
 	p.assignGroups(&s, h)
 	steps = append(steps, s)
-	if p.drains(h) {
+	if registered {
 		steps = append(steps, p.uncordon(h, p.record.ID))
 	}
 	// The host counts as disrupted from its first step to its last. A command that follows a drain is in no group,
@@ -175,6 +176,10 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	if len(steps) > 1 {
 		p.assignGroups(&steps[0], h)
 		steps[0].Until = steps[len(steps)-1].StepID
+		if !transition.PodsCanMove(p.Cluster, h) {
+			// The uncordon must not wait for the node's test, which needs Pods, such as CoreDNS, that only it can run.
+			steps[0].Until = s.StepID
+		}
 	}
 	return steps
 }
@@ -209,9 +214,17 @@ func (p rebootPlanner) nodeStep(h v1alpha1.Host, verb string) (plan.Step, kubeap
 	return s, kubeapi.API{Servers: p.Cluster.APIServers(s.Host)}
 }
 
-func (p rebootPlanner) drains(h v1alpha1.Host) bool {
-	_, registered := p.nodes[h.Name]
-	return registered && transition.PodsCanMove(p.Cluster, h)
+// whyNotDrained returns why a node is only cordoned, or "" if it is drained.
+func (p rebootPlanner) whyNotDrained(h v1alpha1.Host) string {
+	switch k := p.Hosts[h.Name].Kubernetes; {
+	case !transition.PodsCanMove(p.Cluster, h):
+		return "no other node can run its Pods"
+	case !k.Kubelet || p.nodes[h.Name].Unresponsive():
+		return "its kubelet is down or cannot reach the API, and so cannot stop Pods"
+	case k.RuntimeDown:
+		return "its container runtime is down, and so cannot stop Pods"
+	}
+	return ""
 }
 
 // assignGroups puts a step into all groups of a host.
@@ -257,9 +270,9 @@ func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
 		}
 	}
-	if p.Cluster.IsNode(h) && !transition.PodsCanMove(p.Cluster, h) {
-		warn("outage: the node is not drained, because no other node can run its Pods. They are down while it " +
-			"reboots, and Pods without a controller may not start again")
+	if why := p.whyNotDrained(h); p.Cluster.IsNode(h) && why != "" {
+		warn("outage: the node is not drained, because %s. They are down while it reboots, and Pods without a "+
+			"controller may not start again", why)
 	}
 	return warnings
 }

@@ -40,7 +40,8 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 	for _, name := range nodes {
 		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
 			// A kubelet that runs may still be cut off from the API.
-			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true}}})
+			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
+				Together: r.Hosts, Unreachable: unreachableHosts(v)}}})
 	}
 	return round, err
 }

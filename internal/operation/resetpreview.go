@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // ResetPreview describes the effects of a reset.
@@ -22,6 +23,8 @@ type ResetPreview struct {
 	Etcd, ControlPlanes []string
 	// Drained lists the nodes that are drained first, and Undrained the other nodes. Both are empty if All is true.
 	Drained, Undrained []string
+	// Evictions describes what the drains do to Pods, including outages.
+	Evictions []plan.Warning
 }
 
 // Preview returns the effects of the reset, or the reason why it is refused. It changes nothing, but takes the host
@@ -58,6 +61,13 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 	}
 	if len(p.Hosts) == 0 {
 		return p, errors.Join(refusals...)
+	}
+	if len(p.Drained) > 0 {
+		if drains, err := s.Plan(ctx, r); err != nil {
+			p.Evictions = []plan.Warning{{Message: "cannot check the drains: " + err.Error()}}
+		} else {
+			p.Evictions = drains.Warnings()
+		}
 	}
 	return p, nil
 }

@@ -85,6 +85,10 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 	// completion of the earlier removals; true for control plane and etcd hosts
 	lanes := map[bool][]plan.Condition{}
+	d := drain.Drain{API: in.API, Unreachable: in.Unreachable()}
+	for _, l := range in.Leaving {
+		d.Together = append(d.Together, l.Name)
+	}
 	for _, l := range in.Leaving {
 		plane := slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
@@ -96,7 +100,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if n := len(lanes[plane]); n >= together {
 			begin = append(begin, lanes[plane][n-together])
 		}
-		list, end := removalSteps(in, l, begin)
+		d.Node, d.Dead = l.Name, l.Host == nil
+		list, end := removalSteps(in, l, d, begin)
 		steps = append(steps, list...)
 		lanes[plane] = append(lanes[plane], end)
 		problems = append(problems, removalWarning(l))
@@ -128,13 +133,14 @@ func removalWarning(l facts.Leaver) plan.Finding {
 }
 
 // removalSteps returns the steps that remove one host, and the condition that the removal is complete.
-func removalSteps(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
+func removalSteps(in Input, l facts.Leaver, d drain.Drain, begin []plan.Condition) (steps []plan.Step,
+	left plan.Condition) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
 	evict := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Disruption: plan.Disruption{Leaves: l.Name},
 		Order:     plan.Order{Requires: begin, Needs: []plan.Goal{component.Access}},
-		Resources: []resource.Resource{drain.Drain{API: in.API, Node: l.Name, Dead: l.Host == nil}},
+		Resources: []resource.Resource{d},
 	}
 	steps = append(steps, evict)
 	done := []plan.Condition{plan.After(evict.StepID)}

@@ -13,12 +13,12 @@ import (
 // drainStep returns the step that drains a node before a change of minor version, container runtime or kubelet
 // checkpoint. Nothing else restarts during the drain, because without the controller manager or kube-proxy, Services
 // would keep sending requests to evicted Pods. The node counts as disrupted until it is back with its new kubelet.
-func drainStep(in component.Context, h v1alpha1.Host) plan.Step {
+func drainStep(in component.Context, h v1alpha1.Host, unreachable []string) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name},
 		Disruption: plan.Disruption{Group: cluster.GroupOf(h),
 			Until: plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}},
-		Resources: []resource.Resource{drain.Drain{API: in.API, Node: h.Name, Returns: true}},
+		Resources: []resource.Resource{drain.Drain{API: in.API, Node: h.Name, Returns: true, Unreachable: unreachable}},
 		Order: plan.Order{
 			Needs: append(transition.Settled(in, h), component.Access, component.Networked,
 				component.Images(h.Name)),

@@ -34,6 +34,7 @@ func Component() component.Component {
 // Steps returns the steps for each reachable node.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
+	unreachable := in.Unreachable()
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
@@ -47,7 +48,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			if transition.DropsCheckpointsLast(in, h) {
 				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 			}
-			steps = append(steps, drainStep(in, h))
+			steps = append(steps, drainStep(in, h, unreachable))
 		}
 		s := plan.Step{
 			StepID:    plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},

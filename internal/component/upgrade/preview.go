@@ -6,6 +6,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -43,9 +44,21 @@ func (v Preview) Reports() map[string][]resource.Report {
 		}
 		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
 		if h.Name == component.Executor(c, v.Hosts) {
-			all[h.Name] = append(all[h.Name], drain.Report{API: apis.API}, kubenode.NodesReport{API: apis.API},
+			all[h.Name] = append(all[h.Name], v.drainReport(apis.API), kubenode.NodesReport{API: apis.API},
 				drain.EvictionsReport{API: apis.API})
 		}
 	}
 	return all
+}
+
+// drainReport returns the report on the drains, which the first plan of a minor upgrade does not contain yet.
+func (v Preview) drainReport(api kubeapi.API) drain.Report {
+	in := component.Context{Cluster: v.Cluster, Hosts: v.Hosts}
+	r := drain.Report{API: api, Unreachable: in.Unreachable()}
+	for _, h := range in.Reachable(v.Cluster.Nodes()) {
+		if transition.PodsCanMove(v.Cluster, h) {
+			r.Nodes = append(r.Nodes, h.Name)
+		}
+	}
+	return r
 }

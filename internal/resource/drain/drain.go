@@ -17,6 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -38,6 +39,12 @@ type Drain struct {
 	Returns bool `json:"returns,omitempty"`
 	// Reboot marks the cordon with RebootingAnnotation instead, so that only BackInService removes it.
 	Reboot bool `json:"reboot,omitempty"`
+	// CordonOnly skips the evictions.
+	CordonOnly bool `json:"cordonOnly,omitempty"`
+	// Together lists all nodes that leave the cluster in this run, if Node is one of them. Unreachable lists the hosts
+	// that Kubewright cannot reach. The plan expects neither to take Pods.
+	Together    []string `json:"together,omitempty"`
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // DefaultTimeout is the default timeout of a drain.
@@ -48,13 +55,19 @@ func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node
 
 func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DefaultTimeout) }
 
-// podsToEvict returns the Pods that must leave the node. A node that returns to service keeps critical Pods that
+// evicts reports whether a Pod must leave the node. A node that returns to service keeps critical Pods that
 // tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
 // the approver on a single control plane node.
+func (d Drain) evicts(pod *corev1.Pod) bool {
+	comesBack := d.Returns && strings.HasPrefix(pod.Spec.PriorityClassName, "system-") && ignoresCordons(pod)
+	return !comesBack && !staysOnNode(pod)
+}
+
+// podsToEvict returns the Pods that must leave the node, sorted by name.
 func (d Drain) podsToEvict(pods []*corev1.Pod) []*corev1.Pod {
-	return slices.DeleteFunc(evictablePods(pods), func(pod *corev1.Pod) bool {
-		return d.Returns && strings.HasPrefix(pod.Spec.PriorityClassName, "system-") && ignoresCordons(pod)
-	})
+	list := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !d.evicts(pod) })
+	slices.SortFunc(list, kube.CompareNames)
+	return list
 }
 
 // Details is the observation of a Drain.
@@ -66,6 +79,11 @@ type Details struct {
 	Pods []PodToEvict `json:"pods,omitempty"`
 	// Budgets maps each PodDisruptionBudget that currently blocks an eviction ("default/web") to its status.
 	Budgets map[string]string `json:"budgets,omitempty"`
+	// Outages lists the Pods that no other node can run. ForecastError is set instead if that is unknown.
+	Outages       []capacity.Outage `json:"outages,omitempty"`
+	ForecastError string            `json:"forecastError,omitempty"`
+	// Staying names the workloads that have Pods on a node that is only cordoned.
+	Staying []string `json:"staying,omitempty"`
 }
 
 // PodToEvict is a Pod that must leave a drained node.
@@ -99,6 +117,10 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 	}
+	if d.CordonOnly {
+		details := Details{Cordoned: node.Spec.Unschedulable, Staying: workloadsOf(d.podsToEvict(pods))}
+		return resource.Observed{State: resource.Present}.WithDetails(details), nil
+	}
 	budgets, err := allBudgets(ctx, c)
 	if err != nil {
 		return resource.Observed{}, err
@@ -124,6 +146,11 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 			SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy, Volumes: volumes,
 		})
 	}
+	if env.Memo != nil && len(details.Pods) > 0 { // only a plan needs the forecast, which reads the whole cluster
+		if details.Outages, err = d.forecast(ctx, env.Memo, c); err != nil {
+			details.ForecastError = err.Error()
+		}
+	}
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
 }
 
@@ -136,6 +163,15 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	if !details.Cordoned {
 		changes = append(changes, resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns})
+		if len(details.Staying) > 0 {
+			changes[0].Why = "not drained; the outage affects " + words.Join(details.Staying, maxLeft)
+		}
+	}
+	var stranded []string
+	for _, outage := range details.Outages {
+		stranded = append(stranded, outage.Pods...)
+		changes = append(changes, resource.Change{What: outage.String(), Old: words.Count(len(outage.Pods), "Pod"),
+			New: "Pending", Why: outage.Why, Disturbs: true})
 	}
 	var move, alone, emptyDir, several []string
 	for _, pod := range details.Pods {
@@ -147,7 +183,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		switch {
 		case pod.Unmanaged:
 			alone = append(alone, pod.Name)
-		case len(pod.Volumes) == 0:
+		case len(pod.Volumes) == 0 && !slices.Contains(stranded, pod.Name):
 			move = append(move, pod.Name)
 		}
 		if pod.EmptyDir && !pod.Unmanaged {
@@ -163,12 +199,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 	if len(move) > 0 {
-		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), words.Join(move, kubeapi.MaxNames)),
-			New: "moved to other nodes", Disturbs: true}
-		if why := details.Unresponsive; why != "" {
-			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
-		}
-		changes = append(changes, c)
+		changes = append(changes, d.describeMove(move, details))
 	}
 	for _, pod := range alone {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "present", New: "lost: it has no controller",
@@ -189,6 +220,23 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
+// describeMove describes what happens to the Pods for which no outage is predicted.
+func (d Drain) describeMove(pods []string, details *Details) resource.Change {
+	c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(pods), words.Join(pods, kubeapi.MaxNames)),
+		New: "evicted", Disturbs: true}
+	switch {
+	case details.Unresponsive != "":
+		c.Why = "they stay Terminating while the node is down"
+	case slices.Contains(d.Unreachable, d.Node):
+		c.Why = "the host is unreachable; they stay Terminating if it is down"
+	case details.ForecastError != "":
+		c.Why = noForecast + details.ForecastError
+	default:
+		c.New = "moved to other nodes"
+	}
+	return c
+}
+
 // Apply cordons the node, evicts the Pods, and waits until they are gone. It starts only once the system Pods could be
 // replaced.
 func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
@@ -202,7 +250,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
-	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil {
+	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil || d.CordonOnly {
 		return err
 	}
 	if d.Returns {
@@ -210,7 +258,8 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
-	e := &evictor{Drain: d, tied: map[string]bool{}}
+	e := &evictor{Drain: d, tied: map[string]bool{},
+		patient: d.Returns && !d.Reboot && unresponsiveReason(node) == ""}
 	for _, pod := range resource.DetailsOf[Details](before).Pods {
 		e.tied[pod.Name] = len(pod.Volumes) > 0
 	}

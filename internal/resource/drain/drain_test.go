@@ -117,8 +117,7 @@ func TestDrainDescribesItsChanges(t *testing.T) {
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"Pod default/a: has several PodDisruptionBudgets → cannot be evicted until it has only one"},
 		{"an unreachable kubelet", unreachableNode, []string{testPod("a", "StatefulSet", "", "")},
-			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes (their termination cannot be " +
-				"confirmed because the kubelet is unresponsive: NodeStatusUnknown: it stopped)"},
+			"cordoned: no → yes\nPods: 1 (default/a) → evicted (they stay Terminating while the node is down)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, env, api := kubeapitest.Start(t)
@@ -244,7 +243,8 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			"Wait longer for Pods with a long grace period.",
 			`Run "journalctl -u kubelet" on the node to see why a Pod is stuck terminating.`,
 		}},
-		{"unreachable", unreachableNode,
+		{"out of service", strings.Replace(unreachableNode, "status:",
+			"spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoExecute}]}, status:", 1),
 			[]string{testPod("a", "ReplicaSet", "", ", terminationGracePeriodSeconds: 30")}, []string{
 				"drain timed out after 3s: 1 Pod is still on m1:",
 				"default/a: is terminating, but its kubelet is unresponsive: NodeStatusUnknown: it stopped",

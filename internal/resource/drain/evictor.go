@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 const (
@@ -41,6 +42,10 @@ type evictor struct {
 	remaining []remainingPod
 	// pollErr is the error of the last attempt to list the remaining Pods.
 	pollErr error
+	// patient is true if the drain waits for a kubelet that stops reporting, so that an upgrade outlasts a short outage.
+	patient bool
+	// down is true if no kubelet or controller will confirm the termination of the remaining Pods.
+	down bool
 }
 
 // evictionAttempt is the time and result of the last attempt to evict a Pod.
@@ -59,6 +64,8 @@ func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
 		switch {
 		case err == nil && len(e.remaining) == 0:
 			return "", nil
+		case err == nil && e.down && !e.patient:
+			return "", e.downError()
 		case err == nil:
 			e.pollErr = nil
 		case ctx.Err() == nil || e.remaining == nil && e.pollErr == nil: // API servers may restart during a drain
@@ -104,6 +111,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		}
 	}
 	unreachable := unresponsiveReason(node)
+	e.down = unreachable != "" && !kubenode.HasTaint(node, corev1.TaintNodeOutOfService)
 	e.remaining = nil
 	for _, pod := range pods {
 		l := remainingPod{name: kube.NameOf(pod)}
@@ -251,6 +259,16 @@ func (e *evictor) String() string {
 	}
 	return fmt.Sprintf("%d %s on %s: %s", len(e.remaining),
 		words.Plural(len(e.remaining), "Pod is left", "Pods are left"), e.Node, strings.Join(all, "; "))
+}
+
+// downError returns the error for a drain that cannot finish because the node is down.
+func (e *evictor) downError() error {
+	return fmt.Errorf("%s on %s cannot terminate: the kubelet has stopped reporting.\n"+
+		"    The node stays cordoned. Start the host and its kubelet, and run the command again.\n"+
+		"    Or, only if the host is powered off, release its Pods and volumes:\n"+
+		"      kubectl taint node %[2]s %[3]s=nodeshutdown:NoExecute\n"+
+		"    Remove that taint when the host is back", words.Count(len(e.remaining), "Pod"), e.Node,
+		corev1.TaintNodeOutOfService)
 }
 
 // timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.

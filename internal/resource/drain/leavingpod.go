@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -23,11 +25,13 @@ func staysOnNode(pod *corev1.Pod) bool {
 	return mirror || kube.IsTerminated(pod) || owner != nil && owner.Kind == "DaemonSet"
 }
 
-// evictablePods returns the Pods that a drain must evict, sorted by name.
-func evictablePods(pods []*corev1.Pod) []*corev1.Pod {
-	list := slices.DeleteFunc(slices.Clone(pods), staysOnNode)
-	slices.SortFunc(list, kube.CompareNames)
-	return list
+// workloadsOf returns the sorted names of the workloads of Pods. A Pod without a controller stands for itself.
+func workloadsOf(pods []*corev1.Pod) (names []string) {
+	for _, pod := range pods {
+		names = append(names, cmp.Or(capacity.Workload(pod), "Pod "+kube.NameOf(pod)))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // hasEmptyDir reports whether a Pod has an emptyDir volume, whose data is lost with the Pod.

@@ -206,7 +206,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
-	run := evictablePods(pods)
+	run := (Drain{}).podsToEvict(pods)
 	if !kube.IsNodeReady(node) || len(run) == 0 {
 		return nil
 	}

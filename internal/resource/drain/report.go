@@ -19,6 +19,9 @@ import (
 // result is a list of sentences without final periods.
 type Report struct {
 	API kubeapi.API `json:"api"`
+	// Nodes lists the nodes whose drains are checked for outages. Unreachable is as in Drain.
+	Nodes       []string `json:"nodes,omitempty"`
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // ID is the same on every host.
@@ -38,7 +41,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found = append(found, immovable...)
+	found = append(append(found, immovable...), r.outageWarnings(ctx, c)...)
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
 		list, err := c.List(ctx, kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")
 		if err != nil {

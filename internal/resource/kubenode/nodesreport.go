@@ -43,6 +43,11 @@ type NodeFound struct {
 	Uninitialized bool `json:"uninitialized,omitempty"`
 }
 
+// Unresponsive reports whether the node's kubelet has stopped reporting.
+func (n NodeFound) Unresponsive() bool {
+	return !n.Ready && slices.Contains(n.Taints, corev1.TaintNodeUnreachable+":NoSchedule")
+}
+
 // LacksPlugin reports whether the node's container runtime has no CNI configuration.
 func (n NodeFound) LacksPlugin() bool { return strings.Contains(n.Why, "NetworkPluginNotReady") }
 

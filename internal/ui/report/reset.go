@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // ResetPreview returns a description of what a reset deletes, without a final newline.
@@ -25,6 +26,9 @@ func ResetPreview(p operation.ResetPreview) string {
 	add("  - the cluster's keys, and the backups in "+v1alpha1.DefaultBackups+", on %s", p.ControlPlanes)
 	lines = append(lines, "The files in persistent volumes, and backups that are stored elsewhere, are kept.")
 	add("Drained first: %s.", p.Drained)
+	for _, w := range p.Evictions {
+		lines = append(lines, "  - "+ui.Printable(w.Message))
+	}
 	add("Not drained, so Pods are killed without a grace period: %s.", p.Undrained)
 	return strings.Join(lines, "\n")
 }

@@ -1,9 +1,11 @@
 // Package capacity estimates whether a cluster needs another worker or could do without one: which Pods are pending for
 // lack of CPU or memory, and which workers are idle. Like the scheduler, it uses resource requests. It has no side
 // effects. It models resources, taints and node affinity, and treats the scheduler's other rules conservatively.
+// It also predicts which Pods have nowhere to go when nodes are drained.
 package capacity
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -101,10 +103,24 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 
 // mayRunOn reports whether taints and node affinity allow the Pod on a node.
 func (p Pod) mayRunOn(node *corev1.Node) bool {
-	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, p.tolerations,
+	return p.tolerates(node.Spec.Taints) && p.selects(node)
+}
+
+func (p Pod) tolerates(taints []corev1.Taint) bool {
+	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, taints, p.tolerations,
 		func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }, true)
+	return !repelled
+}
+
+func (p Pod) selects(node *corev1.Node) bool {
 	matches, _ := p.affinity.Match(node) // the API has validated the affinity
-	return matches && !repelled
+	return matches
+}
+
+// largestFirst orders Pods for placement. Small ones would otherwise leave no room for large ones.
+func largestFirst(a, b Pod) int {
+	return cmp.Or(cmp.Compare(b.requests[corev1.ResourceCPU], a.requests[corev1.ResourceCPU]),
+		cmp.Compare(b.requests[corev1.ResourceMemory], a.requests[corev1.ResourceMemory]), cmp.Compare(a.name, b.name))
 }
 
 // amounts holds resource quantities: CPU in millicores, all others in whole units.
@@ -138,12 +154,16 @@ func newBin(node *corev1.Node, pods []Pod) bin {
 func (b bin) clone() bin { return bin{b.node, maps.Clone(b.free), maps.Clone(b.owners)} }
 
 func (b bin) fits(p Pod) bool {
+	return b.hasRoom(p) && (!p.apart || !b.owners[p.owner]) && p.mayRunOn(b.node)
+}
+
+func (b bin) hasRoom(p Pod) bool {
 	for name, amount := range p.requests {
 		if amount > 0 && amount > b.free[name] {
 			return false
 		}
 	}
-	return (!p.apart || !b.owners[p.owner]) && p.mayRunOn(b.node)
+	return true
 }
 
 func (b bin) put(p Pod) {

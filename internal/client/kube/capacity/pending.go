@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -60,12 +59,7 @@ func Starved(pod *corev1.Pod) bool {
 
 // Place simulates scheduling the starved Pods on an additional copy of each worker.
 func Place(starved []Pod, workers []Worker) Pending {
-	// Place the largest Pods first, or small ones would leave no room for them.
-	starved = slices.SortedFunc(slices.Values(starved), func(a, b Pod) int {
-		return cmp.Or(cmp.Compare(b.requests[corev1.ResourceCPU], a.requests[corev1.ResourceCPU]),
-			cmp.Compare(b.requests[corev1.ResourceMemory], a.requests[corev1.ResourceMemory]),
-			strings.Compare(a.name, b.name))
-	})
+	starved = slices.SortedFunc(slices.Values(starved), largestFirst)
 	var result Pending
 	var empty []bin
 	var best map[string]bool

@@ -14,8 +14,10 @@ import (
 const MaxSample = 50
 
 // Schedulable reports whether a node is Ready and not cordoned.
-func Schedulable(node *corev1.Node) bool {
-	return !node.Spec.Unschedulable && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+func Schedulable(node *corev1.Node) bool { return !node.Spec.Unschedulable && isReady(node) }
+
+func isReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
 }

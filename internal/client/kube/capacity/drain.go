@@ -1,0 +1,244 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+)
+
+// Cluster predicts whether evicted Pods can run elsewhere. Add its nodes and volumes before its Pods. It does not model
+// preemption, device claims or limits on attached volumes.
+type Cluster struct {
+	nodes  []*host
+	byName map[string]*host
+	// volumes holds the node affinity of bound volumes, by claim: "shop/data".
+	volumes map[string]*corev1.NodeSelector
+	// pods holds all Pods, and repelling those with an anti-affinity.
+	pods, repelling []*resident
+	// replicas counts Pods by workload.
+	replicas map[string]int
+}
+
+// host is a node with its Pods.
+type host struct {
+	bin
+	pods []*resident
+}
+
+// resident is a Pod on a node.
+type resident struct {
+	Pod
+	neighborRules
+	on       *host
+	workload string // "Deployment shop/web"; empty if the Pod has no controller
+	volumes  []*corev1.NodeSelector
+	evicted  bool
+}
+
+// NewCluster returns an empty cluster.
+func NewCluster() *Cluster {
+	return &Cluster{byName: map[string]*host{}, volumes: map[string]*corev1.NodeSelector{}, replicas: map[string]int{}}
+}
+
+// AddNode adds a node, and takes ownership of it.
+func (c *Cluster) AddNode(node *corev1.Node) {
+	node.ManagedFields, node.Status.Images = nil, nil // these make up most of a Node's size
+	h := &host{bin: newBin(node, nil)}
+	c.nodes, c.byName[node.Name] = append(c.nodes, h), h
+}
+
+// AddVolume records the nodes on which a volume is available.
+func (c *Cluster) AddVolume(pv *corev1.PersistentVolume) {
+	claim, affinity := pv.Spec.ClaimRef, pv.Spec.NodeAffinity
+	if claim != nil && affinity != nil && affinity.Required != nil && pv.Status.Phase != corev1.VolumeReleased {
+		c.volumes[claim.Namespace+"/"+claim.Name] = affinity.Required
+	}
+}
+
+// AddPod adds a Pod if its node is known. The argument evicted is true if a drain of that node evicts the Pod.
+func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
+	h := c.byName[pod.Spec.NodeName]
+	if h == nil {
+		return
+	}
+	p := &resident{Pod: NewPod(pod), neighborRules: neighborRulesOf(pod), on: h, workload: Workload(pod),
+		evicted: evicted}
+	for _, v := range pod.Spec.Volumes {
+		if claim := v.PersistentVolumeClaim; claim != nil && c.volumes[pod.Namespace+"/"+claim.ClaimName] != nil {
+			p.volumes = append(p.volumes, c.volumes[pod.Namespace+"/"+claim.ClaimName])
+		}
+	}
+	h.put(p.Pod)
+	h.pods, c.pods = append(h.pods, p), append(c.pods, p)
+	if len(p.avoids) > 0 {
+		c.repelling = append(c.repelling, p)
+	}
+	c.replicas[p.workload]++
+}
+
+// Workload names the workload of a Pod, such as "Deployment shop/web". It returns "" if the Pod has no controller.
+func Workload(pod *corev1.Pod) string {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil {
+		return ""
+	}
+	if name, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); found {
+		return "Deployment " + pod.Namespace + "/" + name
+	}
+	return owner.Kind + " " + pod.Namespace + "/" + owner.Name
+}
+
+// Outage lists the Pods of one workload on one drained node that no other node can run.
+type Outage struct {
+	Workload string   `json:"workload"`
+	Pods     []string `json:"pods"`
+	// Partial is true if other Pods of the workload stay, or can move.
+	Partial bool `json:"partial,omitempty"`
+	// Why counts the other nodes by what keeps the first Pod away: "other nodes: 1 cordoned, 3 tainted".
+	Why string `json:"why"`
+}
+
+func (o Outage) String() string {
+	if o.Partial {
+		return "partial outage of " + o.Workload
+	}
+	return "outage of " + o.Workload
+}
+
+// Drain returns the outages, by node, if the given nodes are drained together. Unreachable nodes take no Pods, even if
+// they are still Ready. Drain does not change the cluster, and may be called concurrently.
+func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
+	s := simulation{Cluster: c, excluded: map[*host]obstacle{}, moved: map[*resident]*host{}, filled: map[*host]bin{}}
+	for _, name := range unreachable {
+		s.excluded[c.byName[name]] = isUnreachable
+	}
+	outages, down := map[string][]Outage{}, map[string]int{}
+	for _, p := range s.evict(nodes) {
+		why := s.place(p)
+		if why == "" {
+			continue
+		}
+		down[p.workload]++
+		list := outages[p.on.node.Name]
+		i := slices.IndexFunc(list, func(o Outage) bool { return o.Workload == p.workload })
+		if i < 0 {
+			i, list = len(list), append(list, Outage{Workload: p.workload, Why: why})
+		}
+		list[i].Pods = append(list[i].Pods, p.name)
+		outages[p.on.node.Name] = list
+	}
+	for _, list := range outages {
+		for i, o := range list {
+			list[i].Partial = down[o.Workload] < c.replicas[o.Workload]
+		}
+	}
+	return outages
+}
+
+// obstacle is a reason why a node does not take a Pod. It follows a number of nodes in messages.
+type obstacle string
+
+const (
+	isDrained     obstacle = "also drained"
+	isUnreachable obstacle = "unreachable"
+	isCordoned    obstacle = "cordoned"
+	isNotReady    obstacle = "not Ready"
+	isTainted     obstacle = "tainted"
+	isNotSelected obstacle = "excluded by node selector or affinity"
+	lacksVolume   obstacle = "without its volume"
+	isFull        obstacle = "without free capacity"
+	hasNeighbors  obstacle = "excluded by Pod affinity, topology spread or host ports"
+)
+
+// simulation holds the differences that a drain makes to a cluster.
+type simulation struct {
+	*Cluster
+	excluded map[*host]obstacle
+	// moved holds the new node of each evicted Pod, or nil while it has none.
+	moved map[*resident]*host
+	// filled holds the remaining capacity of the nodes that have received Pods.
+	filled map[*host]bin
+}
+
+// evict empties nodes, and returns the Pods that controllers replace, in the order in which to place them.
+func (s simulation) evict(nodes []string) (replaced []*resident) {
+	for _, name := range nodes {
+		h := s.byName[name]
+		if h == nil || s.excluded[h] == isDrained {
+			continue
+		}
+		s.excluded[h] = isDrained
+		for _, p := range h.pods {
+			if p.evicted {
+				s.moved[p] = nil
+			}
+			if p.evicted && p.workload != "" {
+				replaced = append(replaced, p)
+			}
+		}
+	}
+	slices.SortFunc(replaced, func(a, b *resident) int { // a Pod with an affinity follows the Pods that it seeks
+		return cmp.Or(len(a.seeks)-len(b.seeks), largestFirst(a.Pod, b.Pod))
+	})
+	return replaced
+}
+
+// place moves a Pod to the first node that takes it. It returns why there is no such node, or "".
+func (s simulation) place(p *resident) string {
+	counts, welcome := map[obstacle]int{}, s.neighborFilter(p)
+	for _, h := range s.nodes {
+		if h == p.on {
+			continue
+		}
+		room, filled := s.filled[h]
+		if !filled {
+			room = h.bin
+		}
+		switch why := cmp.Or(s.excluded[h], p.obstacleOn(room)); {
+		case why != "":
+			counts[why]++
+		case !welcome(h):
+			counts[hasNeighbors]++
+		default:
+			s.moved[p], s.filled[h] = h, room.clone()
+			s.filled[h].put(p.Pod)
+			return ""
+		}
+	}
+	var reasons []string
+	for _, why := range slices.Sorted(maps.Keys(counts)) {
+		reasons = append(reasons, fmt.Sprintf("%d %s", counts[why], why))
+	}
+	return "other nodes: " + cmp.Or(strings.Join(reasons, ", "), "none")
+}
+
+// obstacleOn returns why a node does not take the Pod whatever its neighbors are, or "".
+func (p *resident) obstacleOn(b bin) obstacle {
+	elsewhere := func(volume *corev1.NodeSelector) bool {
+		matches, _ := scheduling.MatchNodeSelectorTerms(b.node, volume) // the API has validated the terms
+		return !matches
+	}
+	cordon := []corev1.Taint{{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}}
+	switch {
+	case b.node.Spec.Unschedulable && !p.tolerates(cordon):
+		return isCordoned
+	case !isReady(b.node):
+		return isNotReady
+	case !p.tolerates(b.node.Spec.Taints):
+		return isTainted
+	case !p.selects(b.node):
+		return isNotSelected
+	case slices.ContainsFunc(p.volumes, elsewhere):
+		return lacksVolume
+	case !b.hasRoom(p.Pod):
+		return isFull
+	}
+	return ""
+}

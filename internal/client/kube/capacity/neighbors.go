@@ -1,0 +1,157 @@
+package capacity
+
+import (
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+)
+
+// neighborRules holds a Pod's required rules about other Pods, and the fields that their rules select.
+type neighborRules struct {
+	namespace     string
+	labels        labels.Set
+	seeks, avoids []term
+	spreads       []corev1.TopologySpreadConstraint
+	hostPorts     []corev1.ContainerPort
+}
+
+// term selects Pods, and groups nodes into domains by the value of a label.
+type term struct {
+	key        string
+	pods       labels.Selector
+	namespaces []string // nil means all
+}
+
+func neighborRulesOf(pod *corev1.Pod) neighborRules {
+	r := neighborRules{namespace: pod.Namespace, labels: pod.Labels, spreads: pod.Spec.TopologySpreadConstraints}
+	if a := pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
+		r.seeks = r.terms(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
+	}
+	if a := pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
+		r.avoids = r.terms(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
+	}
+	for _, c := range pod.Spec.Containers {
+		for _, port := range c.Ports {
+			if port.HostPort > 0 {
+				r.hostPorts = append(r.hostPorts, corev1.ContainerPort{HostPort: port.HostPort, Protocol: port.Protocol})
+			}
+		}
+	}
+	return r
+}
+
+// terms parses affinity terms. Any namespace selector counts as selecting all namespaces.
+func (r neighborRules) terms(given ...corev1.PodAffinityTerm) (terms []term) {
+	for _, t := range given {
+		pods, err := metav1.LabelSelectorAsSelector(t.LabelSelector)
+		if err != nil {
+			pods = labels.Nothing()
+		}
+		if t.NamespaceSelector != nil {
+			t.Namespaces = nil
+		} else if len(t.Namespaces) == 0 {
+			t.Namespaces = []string{r.namespace}
+		}
+		terms = append(terms, term{t.TopologyKey, pods, t.Namespaces})
+	}
+	return terms
+}
+
+func (t term) matches(p *resident) bool {
+	return (t.namespaces == nil || slices.Contains(t.namespaces, p.namespace)) && t.pods.Matches(p.labels)
+}
+
+// domain returns the value of the term's label on a node. It is empty if the label is missing, or if h is nil.
+func (t term) domain(h *host) string {
+	if h == nil {
+		return ""
+	}
+	return h.node.Labels[t.key]
+}
+
+// hostOf returns the node of a Pod, or nil if the Pod was evicted and has no new node.
+func (s simulation) hostOf(p *resident) *host {
+	if h, evicted := s.moved[p]; evicted {
+		return h
+	}
+	return p.on
+}
+
+// count returns the number of Pods that a term selects, by domain.
+func (s simulation) count(t term) map[string]int {
+	counts := map[string]int{}
+	for _, p := range s.pods {
+		if t.matches(p) {
+			counts[t.domain(s.hostOf(p))]++
+		}
+	}
+	delete(counts, "")
+	return counts
+}
+
+// filter reports whether a Pod may run on a node.
+type filter func(*host) bool
+
+// neighborFilter mirrors the scheduler's plugins InterPodAffinity, PodTopologySpread and NodePorts.
+func (s simulation) neighborFilter(p *resident) filter {
+	var all []filter
+	for _, t := range p.seeks {
+		counts := s.count(t)
+		first := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
+		all = append(all, func(h *host) bool { return counts[t.domain(h)] > 0 || first && t.domain(h) != "" })
+	}
+	for _, t := range p.avoids {
+		counts := s.count(t)
+		all = append(all, func(h *host) bool { return counts[t.domain(h)] == 0 })
+	}
+	for _, other := range s.repelling {
+		for _, t := range other.avoids {
+			if t.matches(p) {
+				taken := t.domain(s.hostOf(other))
+				all = append(all, func(h *host) bool { return taken == "" || t.domain(h) != taken })
+			}
+		}
+	}
+	for _, c := range p.spreads {
+		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
+			all = append(all, s.spreadFilter(p, c))
+		}
+	}
+	for _, port := range p.hostPorts {
+		taken := map[*host]bool{}
+		for _, other := range s.pods {
+			if slices.Contains(other.hostPorts, port) {
+				taken[s.hostOf(other)] = true
+			}
+		}
+		all = append(all, func(h *host) bool { return !taken[h] })
+	}
+	return func(h *host) bool { return !slices.ContainsFunc(all, func(allows filter) bool { return !allows(h) }) }
+}
+
+// spreadFilter applies a topology spread constraint. By default, a drained node still counts as an empty domain.
+func (s simulation) spreadFilter(p *resident, c corev1.TopologySpreadConstraint) filter {
+	const honor, ignore = corev1.NodeInclusionPolicyHonor, corev1.NodeInclusionPolicyIgnore
+	t := p.terms(corev1.PodAffinityTerm{TopologyKey: c.TopologyKey, LabelSelector: c.LabelSelector})[0]
+	counts, eligible := s.count(t), map[string]int{}
+	for _, h := range s.nodes {
+		selected := ptr.Deref(c.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
+		tolerated := ptr.Deref(c.NodeTaintsPolicy, ignore) == ignore ||
+			s.excluded[h] == "" && p.tolerates(h.node.Spec.Taints)
+		if domain := t.domain(h); domain != "" && selected && tolerated {
+			eligible[domain] = counts[domain]
+		}
+	}
+	limit := int(c.MaxSkew)
+	if len(eligible) >= max(1, int(ptr.Deref(c.MinDomains, 1))) {
+		limit += slices.Min(slices.Collect(maps.Values(eligible)))
+	}
+	if t.matches(p) {
+		limit--
+	}
+	return func(h *host) bool { return t.domain(h) != "" && counts[t.domain(h)] <= limit }
+}
