@@ -52,6 +52,8 @@ type clusterSession struct {
 	connect fleet.Connect
 	// consent holds the confirmation that the user has given so far.
 	consent nameConfirmation
+	// hidesFailures is for a command with one step, whose final error would repeat the step's failure.
+	hidesFailures bool
 
 	events event.Sink
 	close  []func()
@@ -121,9 +123,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if found != nil && w.cluster.Has(cluster.ApplicationFiles) {
 		f.prepareApplications(c, w.cluster, found.store, name)
 	}
-	if w.runID, err = engine.NewRunID(time.Now()); err != nil {
-		return nil, err
-	}
+	w.runID = engine.NewRunID(time.Now())
 	if f.changes && f.output == "json" {
 		w.view = ui.New(c.OutOrStdout(), true)
 	} else { // progress goes to standard error, and the result to standard output
@@ -226,7 +226,9 @@ func (w *clusterSession) record(warnings io.Writer) error {
 	})
 	w.events = func(v event.Event) {
 		journal.Record(v)
-		w.view.Event(v)
+		if v.Kind != event.StepFailed || !w.hidesFailures {
+			w.view.Event(v)
+		}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 package component
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -100,6 +101,16 @@ func (c Context) Reachable(hosts []v1alpha1.Host) []v1alpha1.Host {
 	})
 }
 
+// Unreachable returns the names of the hosts in the cluster file that have no facts.
+func (c Context) Unreachable() (names []string) {
+	for _, h := range c.Cluster.Hosts {
+		if _, answered := c.Hosts[h.Name]; !answered {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
 // AllFacts returns the facts of all reachable hosts, including those removed from the cluster file. Callers must not
 // change the result.
 func (c Context) AllFacts() map[string]facts.Host {
@@ -107,9 +118,7 @@ func (c Context) AllFacts() map[string]facts.Host {
 		return c.Hosts
 	}
 	every := map[string]facts.Host{}
-	for name, f := range c.Hosts {
-		every[name] = f
-	}
+	maps.Copy(every, c.Hosts)
 	for _, l := range c.Leaving {
 		if l.Host != nil {
 			every[l.Name] = *l.Host

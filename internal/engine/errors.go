@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
@@ -34,7 +36,7 @@ func (e *IncompleteError) Error() string {
 		}
 	}
 	for _, f := range e.Result.Failed {
-		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
 	}
 	lines = append(lines, describeSkipped(e.Result.Skipped)...)
 	if len(lines) == 0 {
@@ -71,10 +73,7 @@ var ErrInterrupted = errors.New(
 
 // partialError returns the error of a partial round that ran, or nil if all its steps succeeded.
 func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error {
-	var all []error
-	for _, f := range refused {
-		all = append(all, f.Err)
-	}
+	all := lists.Map(refused, func(f run.Failure) error { return f.Err })
 	for _, f := range result.Failed {
 		all = append(all, onHost(f.Step.Host, f.Err))
 	}
@@ -82,7 +81,7 @@ func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error 
 	case len(result.Failed) > 0:
 	case len(result.Skipped) > 0:
 		f := result.Skipped[0]
-		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, plan.DisplayName(f.Step.Name), f.Err))
+		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
 	case result.Done < countWork(p): // a finding blocked some steps
 		all = append(all, &IncompleteError{Plan: p, Result: result})
 	}

@@ -2,6 +2,7 @@ package machines
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,8 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Set is a set of machines. It is safe for concurrent use by goroutines and processes; methods that change the set are
@@ -43,12 +46,8 @@ func Open(c Config) (*Set, error) {
 	if err := checkName("set", c.Name); err != nil {
 		return nil, err
 	}
-	if c.StateDir == "" {
-		c.StateDir = DefaultStateDir
-	}
-	if c.CacheDir == "" {
-		c.CacheDir = DefaultCacheDir
-	}
+	c.StateDir = cmp.Or(c.StateDir, DefaultStateDir)
+	c.CacheDir = cmp.Or(c.CacheDir, DefaultCacheDir)
 	if c.Program == "" {
 		program, err := os.Executable()
 		if err != nil {
@@ -152,18 +151,12 @@ func (s *Set) removeDir() error {
 
 // Names lists the sets in a state directory. An empty stateDir means DefaultStateDir.
 func Names(stateDir string) ([]string, error) {
-	if stateDir == "" {
-		stateDir = DefaultStateDir
-	}
+	stateDir = cmp.Or(stateDir, DefaultStateDir)
 	found, err := filepath.Glob(filepath.Join(stateDir, "*", setFile))
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, f := range found {
-		names = append(names, filepath.Base(filepath.Dir(f)))
-	}
-	return names, nil
+	return lists.Map(found, func(f string) string { return filepath.Base(filepath.Dir(f)) }), nil
 }
 
 func (s *Set) load() (state, error) {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -84,11 +85,7 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if err := checkBackupMatches(v, a, r.Bundle); err != nil {
 		return err
 	}
-	id, err := engine.NewID()
-	if err != nil {
-		return err
-	}
-	op, preview := r.begin(v, a, id)
+	op, preview := r.begin(v, a, engine.NewID())
 	if v, err = s.Run(ctx, op, engine.Hooks{}); err != nil {
 		return err
 	}
@@ -206,9 +203,7 @@ func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (Restor
 	whole, err := r.restoredCluster(v)
 	preview.Careful = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Careful })
 	for _, step := range r.stopSteps(v) {
-		if !slices.Contains(preview.Ends, step.Host) {
-			preview.Ends = append(preview.Ends, step.Host)
-		}
+		preview.Ends = lists.AppendNew(preview.Ends, step.Host)
 	}
 	return preview, err
 }

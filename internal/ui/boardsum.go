@@ -8,8 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
 // sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the
@@ -65,10 +66,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 
 // names joins host names with commas. The caller truncates the line.
 func names(hosts []*boardHost) string {
-	var list []string
-	for _, h := range hosts {
-		list = append(list, h.name)
-	}
+	list := lists.Map(hosts, func(h *boardHost) string { return h.name })
 	return strings.Join(list, ", ")
 }
 
@@ -78,7 +76,7 @@ func tally(hosts []*boardHost) string {
 	for _, h := range hosts {
 		switch {
 		case len(h.running) > 0:
-			n[plan.DisplayName(h.running[0].name)]++
+			n[stepname.Display(h.running[0].name)]++
 		case h.connecting != "":
 			n["connecting"]++
 		default:
@@ -173,10 +171,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
 	// Leave room for busy hosts, even if many have failed.
 	shown := min(len(wrong), max(room-len(busy), room*2/3))
-	var lines []hostLine
-	for _, h := range wrong[:shown] {
-		lines = append(lines, b.line(h, now))
-	}
+	lines := lists.Map(wrong[:shown], func(h *boardHost) hostLine { return b.line(h, now) })
 	more := len(wrong) - shown
 	rest := room - shown
 	if rest < len(busy) || more > 0 {

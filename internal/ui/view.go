@@ -3,6 +3,7 @@
 package ui
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -71,7 +73,7 @@ func New(w io.Writer, jsonLines bool) View {
 func Line(v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
-		where += ": " + plan.DisplayName(v.Step)
+		where += ": " + stepname.Display(v.Step)
 	}
 	switch v.Kind {
 	case event.HostFailed:
@@ -107,7 +109,7 @@ func Line(v event.Event) string {
 	return ""
 }
 
-// DisplaySteps applies plan.DisplayName to a comma-separated list of "host step" pairs, such as the name of a
+// DisplaySteps applies stepname.Display to a comma-separated list of "host step" pairs, such as the name of a
 // condition. It leaves other text unchanged.
 func DisplaySteps(list string) string {
 	pairs := strings.Split(list, ", ")
@@ -120,10 +122,7 @@ func DisplaySteps(list string) string {
 }
 
 func withoutPrefix(s, prefix string) string {
-	if len(s) > len(prefix) && s[:len(prefix)] == prefix {
-		return s[len(prefix):]
-	}
-	return s
+	return cmp.Or(strings.TrimPrefix(s, prefix), s)
 }
 
 // Seconds formats a duration for users: in tenths of a second below a minute, and in whole seconds above.

@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // NewRequest returns a certificate signing request (PKCS #10, PEM) with an empty subject. It carries only the public
@@ -21,6 +23,14 @@ func NewRequest(key []byte) ([]byte, error) { return newRequest(key, pkix.Name{}
 // the subject from the request, as the Kubernetes certificates API does.
 func NewUserRequest(key []byte, user string, groups []string) ([]byte, error) {
 	return newRequest(key, pkix.Name{CommonName: user, Organization: groups})
+}
+
+// NewKeyAndRequest returns a new private key, and the result of NewRequest for it.
+func NewKeyAndRequest(a Algorithm) (key, request []byte, err error) {
+	if key, err = NewKey(a); err == nil {
+		request, err = NewRequest(key)
+	}
+	return key, request, err
 }
 
 func newRequest(key []byte, subject pkix.Name) ([]byte, error) {
@@ -106,9 +116,7 @@ func (r Request) dnsNames() []string {
 func (r Request) addresses() []netip.Addr {
 	var list []netip.Addr
 	for _, a := range r.Addresses {
-		if a = a.Unmap().WithZone(""); !slices.Contains(list, a) {
-			list = append(list, a)
-		}
+		list = lists.AppendNew(list, a.Unmap().WithZone(""))
 	}
 	return list
 }

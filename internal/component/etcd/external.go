@@ -9,11 +9,13 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -138,14 +140,7 @@ one, and no members are made in its place.
 func (x External) wanted() bool { return x.Cluster != nil && x.Cluster.Etcd.External.Wanted() }
 
 // bootstrapped reports whether any reachable host has recorded that the cluster was bootstrapped.
-func (x External) bootstrapped() bool {
-	for _, f := range x.Hosts {
-		if f.Kubernetes.Formed {
-			return true
-		}
-	}
-	return false
-}
+func (x External) bootstrapped() bool { return inventory.Bootstrapped(x.Hosts) }
 
 // recordedIDs returns the sorted etcd cluster IDs that hosts have recorded. There is normally exactly one.
 func (x External) recordedIDs() []string {
@@ -307,10 +302,7 @@ func (p *externalProblems) checkConnectivity() {
 // using.
 func (p *externalProblems) checkClusterID() {
 	if apart := etcd.DistinctClusters(p.servers()); len(apart) > 0 {
-		var sides []string
-		for _, urls := range apart {
-			sides = append(sides, strings.Join(urls, ", "))
-		}
+		sides := lists.Map(apart, func(urls []string) string { return strings.Join(urls, ", ") })
 		remedy := "List only members of one etcd cluster"
 		if p.bootstrapped() {
 			remedy = "List only members of the etcd cluster that holds this cluster's data; API servers " +

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -139,12 +140,7 @@ func (m *membership) listedMember(h v1alpha1.Host) (facts.EtcdMember, bool) {
 			return is, true
 		}
 	}
-	for _, is := range m.listed {
-		if is.Name == h.Name {
-			return is, true
-		}
-	}
-	return facts.EtcdMember{}, false
+	return lists.Find(m.listed, func(is facts.EtcdMember) bool { return is.Name == h.Name })
 }
 
 // isHealthy reports whether a listed member responds and has quorum, according to its host's facts.
@@ -265,12 +261,7 @@ func boolean(b bool) int {
 	return 0
 }
 
-func orUnnamed(name string) string {
-	if name == "" {
-		return "an unnamed member"
-	}
-	return name
-}
+func orUnnamed(name string) string { return cmp.Or(name, "an unnamed member") }
 
 // nameOf returns the current or former host of a member, either in the cluster file or removed from it. It returns ""
 // if the host is unknown.

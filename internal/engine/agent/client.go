@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -170,10 +172,7 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 // step's error.
 func (c *Client) supply(digest string, number int) {
 	if shared, ok := c.blobs.(SharedBlobs); ok && shared.Deliver(c.ctx, c, digest) {
-		select {
-		case c.up <- protocol.SessionUp{Cached: number}:
-		case <-c.ctx.Done():
-		}
+		c.send(protocol.SessionUp{Cached: number})
 		return
 	}
 	ctx := metadata.AppendToOutgoingContext(c.ctx, protocol.NumberKey, strconv.Itoa(number))
@@ -227,14 +226,16 @@ func (c *Client) give(a protocol.KeyRequest) {
 	if err != nil {
 		g = protocol.KeyReply{Number: a.Number, Failed: err.Error()}
 	}
+	c.send(protocol.SessionUp{Given: &g})
+}
+
+// send passes a message to sendLoop, unless the session has ended.
+func (c *Client) send(m protocol.SessionUp) {
 	select {
-	case c.up <- protocol.SessionUp{Given: &g}:
+	case c.up <- m:
 	case <-c.ctx.Done():
 	}
 }
-
-// Done returns a channel that is closed when either side ends the session.
-func (c *Client) Done() <-chan struct{} { return c.ctx.Done() }
 
 // Alive reports whether the session is still open, as far as the client knows.
 func (c *Client) Alive() bool { return c.ctx.Err() == nil }
@@ -341,10 +342,7 @@ func (c *Client) Unlock(ctx context.Context) error {
 // Finish tells the agent to finish the current resource and start no other. Calls with work left return
 // context.Canceled.
 func (c *Client) Finish() {
-	select {
-	case c.up <- protocol.SessionUp{Finish: true}:
-	case <-c.ctx.Done():
-	}
+	c.send(protocol.SessionUp{Finish: true})
 }
 
 func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.SessionDown, error) {
@@ -380,49 +378,25 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 // Observe returns how the host differs from the desired state in steps. The steps must be complete, because every other
 // resource that Kubewright installed is reported as orphaned.
 func (c *Client) Observe(ctx context.Context, steps []plan.Step) (resource.Observation, error) {
-	var request protocol.ObserveRequest
-	for _, s := range steps {
-		spec, err := encodeStep(s)
-		if err != nil {
-			return resource.Observation{}, err
-		}
-		request.Steps = append(request.Steps, spec)
+	encoded, err := lists.TryMap(steps, encodeStep)
+	if err != nil {
+		return resource.Observation{}, err
 	}
 	var r protocol.ObserveReply
-	err := c.call(ctx, "Observe", &request, &r)
+	err = c.call(ctx, "Observe", &protocol.ObserveRequest{Steps: encoded}, &r)
 	return r.Observation, err
 }
 
 func encodeStep(s plan.Step) (protocol.StepSpec, error) {
-	spec := protocol.StepSpec{Name: s.Name}
-	for _, r := range s.Resources {
-		e, err := resource.Encode(r)
-		if err != nil {
-			return spec, err
-		}
-		spec.Resources = append(spec.Resources, e)
-	}
-	var err error
-	spec.Ensures, err = encodeProbes(s.Ensures)
-	return spec, err
-}
-
-func encodeProbes(probes []resource.Probe) ([]resource.Encoded, error) {
-	var encoded []resource.Encoded
-	for _, p := range probes {
-		e, err := resource.EncodeProbe(p)
-		if err != nil {
-			return nil, err
-		}
-		encoded = append(encoded, e)
-	}
-	return encoded, nil
+	resources, err := lists.TryMap(s.Resources, resource.Encode)
+	probes, probesErr := lists.TryMap(s.Ensures, resource.EncodeProbe)
+	return protocol.StepSpec{Name: s.Name, Resources: resources, Ensures: probes}, cmp.Or(err, probesErr)
 }
 
 // Check runs probes, and returns the reason for each failing one by resource.ID.String. It also returns an error if a
 // probe failed in a way that waiting cannot fix.
 func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.Set, error) {
-	encoded, err := encodeProbes(probes)
+	encoded, err := lists.TryMap(probes, resource.EncodeProbe)
 	if err != nil {
 		return nil, err
 	}
@@ -438,17 +412,25 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 
 // Look collects the given reports. It changes nothing.
 func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.Found, error) {
-	var request protocol.LookRequest
-	for _, r := range reports {
-		e, err := resource.EncodeReport(r)
-		if err != nil {
-			return resource.Found{}, err
-		}
-		request.Reports = append(request.Reports, e)
+	encoded, err := lists.TryMap(reports, resource.EncodeReport)
+	if err != nil {
+		return resource.Found{}, err
 	}
 	var r protocol.LookReply
-	err := c.call(ctx, "Look", &request, &r)
+	err = c.call(ctx, "Look", &protocol.LookRequest{Reports: encoded}, &r)
 	return r.Found, err
+}
+
+// Query collects one report, and decodes its result into a pointer.
+func (c *Client) Query(ctx context.Context, r resource.Report, result any) error {
+	found, err := c.Look(ctx, []resource.Report{r})
+	if err != nil {
+		return err
+	}
+	if why := found.Get(r.ID(), result); why != "" {
+		return errors.New(why)
+	}
+	return nil
 }
 
 // Certify asks the Kubernetes API to sign a user certificate, using the credentials on the host. It returns PEM.
@@ -479,32 +461,33 @@ func (c *Client) Apply(ctx context.Context, s plan.Step, progress func(Progress)
 	if err != nil {
 		return err
 	}
-	return c.stream(ctx, "Apply", &protocol.ApplyRequest{Step: spec}, progress)
+	return stream(ctx, c, "Apply", &protocol.ApplyRequest{Step: spec}, progress)
 }
 
 // Remove undoes resources that Kubewright installed, in the given order.
 func (c *Client) Remove(ctx context.Context, ids []resource.ID, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{Resources: ids}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{Resources: ids}, progress)
 }
 
 // ResetWithData is like Reset, but also deletes etcd data that was not released. It serves "kubewright reset", which
 // checks membership itself and must be able to destroy a cluster.
 func (c *Client) ResetWithData(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true, EtcdData: true}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{All: true, EtcdData: true}, progress)
 }
 
 // Reset removes everything that Kubewright installed or recorded on the host, except etcd data that
 // etcdmember.Retired has not released.
 func (c *Client) Reset(ctx context.Context, progress func(Progress)) error {
-	return c.stream(ctx, "Remove", &protocol.RemoveRequest{All: true}, progress)
+	return stream(ctx, c, "Remove", &protocol.RemoveRequest{All: true}, progress)
 }
 
-func (c *Client) stream(ctx context.Context, method string, request any, progress func(Progress)) error {
+// stream makes a server-streaming call, and passes each reply to handle.
+func stream[Reply any](ctx context.Context, c *Client, method string, request any, handle func(Reply)) error {
 	return receive(ctx, c, method, request, func(s grpc.ClientStream) error {
-		var p Progress
-		err := s.RecvMsg(&p)
+		var reply Reply
+		err := s.RecvMsg(&reply)
 		if err == nil {
-			progress(p)
+			handle(reply)
 		}
 		return err
 	})
